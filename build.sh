@@ -29,6 +29,7 @@ usage() {
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh publish              build, then make a release: kvstore and kvctl as native programs in .cache/publish
 ./build.sh pack                 build, then make the client's NuGet packages in .cache/packages
+./build.sh version              print the version of this commit
 TXT
 }
 
@@ -292,6 +293,11 @@ publish() {
   say "the release is in $CACHE/publish"
 }
 
+version() {
+  need_dotnet
+  dotnet msbuild src/Apps/KvStore.Ctl -t:FindReleaseVersion -getProperty:PackageVersion
+}
+
 # The client and what it stands on: the projects that say IsPackable.
 pack() {
   build
@@ -319,6 +325,7 @@ case "${1:-help}" in
   build) build; fast_ctl ;;
   publish) publish ;;
   pack) pack ;;
+  version) version ;;
   help | -h | --help) usage ;;
   *) usage >&2; exit 2 ;;
 esac
