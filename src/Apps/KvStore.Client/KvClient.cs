@@ -11,7 +11,7 @@ namespace KvStore.Client;
 /// So it is never applied twice. After an error with the code unavailable or deadline exceeded, the write may or may not be applied, and the caller has to
 /// check.
 /// </remarks>
-public sealed class KvClient : IDisposable
+public sealed class KvClient : IKvClient
 {
     private readonly CallSender _sender;
     private readonly KeyPrefix _prefix;
@@ -72,6 +72,18 @@ public sealed class KvClient : IDisposable
     /// <summary>The options of the client.</summary>
     public KvClientOptions Options => _sender.Options;
 
+    IKvCalls IKvClient.Kv => Kv;
+
+    IWatchCalls IKvClient.Watch => Watch;
+
+    ILeaseCalls IKvClient.Lease => Lease;
+
+    IClusterCalls IKvClient.Cluster => Cluster;
+
+    IMaintenanceCalls IKvClient.Maintenance => Maintenance;
+
+    IAuthCalls IKvClient.Auth => Auth;
+
     /// <summary>
     /// Returns a view of the keys with a prefix. The view adds the prefix to every key that it sends, and removes it from every key that it receives. This includes
     /// watches, locks and elections. Revisions, leases and members are those of the whole cluster. The view uses this client's connections and does not have to be
@@ -79,10 +91,27 @@ public sealed class KvClient : IDisposable
     /// </summary>
     public KvClient WithPrefix(KvBytes prefix) => new(_sender, _prefix.Then(prefix.ToByteString()), isView: true);
 
+    /// <inheritdoc cref="Session.OpenAsync" />
+    public Task<Session> OpenSessionAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
+        Session.OpenAsync(this, timeToLive, cancellationToken);
+
     /// <summary>Closes the connections. Running calls and watches end with an error. Does nothing for a view.</summary>
     public void Dispose()
     {
         if (!_isView)
             _sender.Dispose();
     }
+
+    IKvClient IKvClient.WithPrefix(KvBytes prefix) => WithPrefix(prefix);
+
+    async Task<IKvSession> IKvClient.OpenSessionAsync(TimeSpan timeToLive, CancellationToken cancellationToken) =>
+        await OpenSessionAsync(timeToLive, cancellationToken).ConfigureAwait(false);
+
+    async Task<IHeldLock> IKvClient.LockAsync(KvBytes name, TimeSpan timeToLive, CancellationToken cancellationToken) =>
+        await Locks.LockAsync(this, name, timeToLive, cancellationToken).ConfigureAwait(false);
+
+    Task<KvEntry?> IKvClient.LeaderAsync(KvBytes election, CancellationToken cancellationToken) => Elections.LeaderAsync(this, election, cancellationToken);
+
+    IAsyncEnumerable<KvEntry?> IKvClient.ObserveLeaderAsync(KvBytes election, CancellationToken cancellationToken) =>
+        Elections.ObserveLeaderAsync(this, election, cancellationToken);
 }

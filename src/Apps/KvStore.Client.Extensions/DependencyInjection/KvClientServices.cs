@@ -1,10 +1,13 @@
+using System.Runtime.CompilerServices;
 using KvStore.Client;
 using Microsoft.Extensions.Configuration;
 
 // The namespace of the extended type, so that the methods are found without another using directive.
 namespace Microsoft.Extensions.DependencyInjection;
 
-/// <summary>Registers clients as singletons. The container creates a client at its first use, and disposes it.</summary>
+/// <summary>
+/// Registers clients as singletons, each as <see cref="KvClient"/> and as <see cref="IKvClient"/>. The container creates a client at its first use, and disposes it.
+/// </summary>
 public static class KvClientServices
 {
     /// <summary>Registers a client.</summary>
@@ -13,7 +16,8 @@ public static class KvClientServices
 
     /// <summary>Registers a client with options that depend on other services.</summary>
     public static IServiceCollection AddKvClient(this IServiceCollection services, Func<IServiceProvider, KvClientOptions> options) =>
-        services.AddSingleton(provider => new KvClient(options(provider)));
+        services.AddSingleton(provider => new KvClient(options(provider)))
+            .AddSingleton<IKvClient>(static provider => provider.GetRequiredService<KvClient>());
 
     /// <summary>
     /// Registers a client with options from a configuration section. It contains properties of <see cref="KvClientOptions"/>, such as `Endpoints:0`, `User`,
@@ -24,8 +28,14 @@ public static class KvClientServices
         services.AddKvClient(section.GetKvClientOptions());
 
     /// <summary>Registers a client as a keyed service.</summary>
+    [OverloadResolutionPriority(1)] // so that `new() { … }` as the argument is not ambiguous
     public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, KvClientOptions options) =>
-        services.AddKeyedSingleton(key, (_, _) => new KvClient(options));
+        services.AddKeyedKvClient(key, _ => options);
+
+    /// <summary>Registers a client as a keyed service, with options that depend on other services.</summary>
+    public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, Func<IServiceProvider, KvClientOptions> options) =>
+        services.AddKeyedSingleton(key, (provider, _) => new KvClient(options(provider)))
+            .AddKeyedSingleton<IKvClient>(key, static (provider, asked) => provider.GetRequiredKeyedService<KvClient>(asked));
 
     /// <summary>Reads client options from a configuration section, as <see cref="AddKvClient(IServiceCollection, IConfiguration)"/> does.</summary>
     /// <exception cref="InvalidOperationException">The section has no endpoint.</exception>

@@ -8,7 +8,7 @@ namespace KvStore.Client;
 /// Reads and writes keys. Each operation has two methods: one with .NET types, and one with the message of etcd's API, for options that the first does not
 /// have. Thread-safe.
 /// </summary>
-public sealed class KvCalls
+public sealed class KvCalls : IKvCalls
 {
     /// <summary>The default number of entries in a page of <see cref="ReadAllAsync"/>.</summary>
     public const int PageEntriesDefault = 1000;
@@ -23,8 +23,7 @@ public sealed class KvCalls
         _prefix = prefix;
     }
 
-    /// <summary>Reads a key. Null if it does not exist.</summary>
-    /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
+    /// <inheritdoc />
     public async Task<KvEntry?> GetAsync(KvBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new RangeRequest { Key = key.ToByteString(), Revision = options?.AtRevision.Value ?? 0, Serializable = options?.IsSerializable ?? false };
@@ -32,16 +31,14 @@ public sealed class KvCalls
         return answer.Kvs.Count == 0 ? null : KvEntry.Of(answer.Kvs[0]);
     }
 
-    /// <summary>Reads a range of keys in one answer. For ranges of unknown size, use <see cref="ReadAllAsync"/>.</summary>
-    /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
+    /// <inheritdoc />
     public async Task<RangeResult> GetRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
     {
         var answer = await RangeAsync((options ?? new RangeOptions()).ToRequest(range), cancellationToken).ConfigureAwait(false);
         return RangeResult.Of(answer, new Revision(answer.Header.Revision));
     }
 
-    /// <summary>Counts the keys in a range.</summary>
-    /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
+    /// <inheritdoc />
     public async Task<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new RangeRequest
@@ -55,15 +52,7 @@ public sealed class KvCalls
         return (await RangeAsync(request, cancellationToken).ConfigureAwait(false)).Count;
     }
 
-    /// <summary>
-    /// Reads a range of keys page by page, in the order of their bytes. All pages show the same revision: that of the first page, or the one in the
-    /// options.
-    /// </summary>
-    /// <param name="range">The keys.</param>
-    /// <param name="options">How to read the keys.</param>
-    /// <param name="pageEntries">The number of entries in a page.</param>
-    /// <param name="cancellationToken">Ends the reading.</param>
-    /// <exception cref="Grpc.GrpcException">The read was refused, for example because its revision was compacted in the meantime.</exception>
+    /// <inheritdoc />
     public async IAsyncEnumerable<KvEntry> ReadAllAsync(
         KeyRange range, ReadOptions? options = null, int pageEntries = PageEntriesDefault, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
@@ -83,19 +72,14 @@ public sealed class KvCalls
         }
     }
 
-    /// <summary>Sets a key. This is never sent twice. If it fails after it was sent, the key may or may not be set.</summary>
-    /// <exception cref="Grpc.GrpcException">The call was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
+    /// <inheritdoc />
     public async Task<PutResult> PutAsync(KvBytes key, KvBytes value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
         var answer = await PutAsync(PutOptions.Request(key, value, options), cancellationToken).ConfigureAwait(false);
         return new PutResult(new Revision(answer.Header.Revision), KvEntry.OrNone(answer.PrevKv));
     }
 
-    /// <summary>Deletes keys. This is never sent twice, as <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>.</summary>
-    /// <param name="range">The keys. A string means one key.</param>
-    /// <param name="withPrevious">True: return the deleted entries.</param>
-    /// <param name="cancellationToken">Ends the wait. The keys may or may not be deleted then.</param>
-    /// <exception cref="Grpc.GrpcException">The call was refused, or its outcome is unknown.</exception>
+    /// <inheritdoc />
     public async Task<DeleteResult> DeleteAsync(KeyRange range, bool withPrevious = false, CancellationToken cancellationToken = default)
     {
         var request = new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End, PrevKv = withPrevious };
@@ -106,22 +90,22 @@ public sealed class KvCalls
     /// <summary>Starts building a transaction. Nothing is sent before <see cref="KvStore.Client.Transaction.CommitAsync"/>.</summary>
     public Transaction Transaction() => new(this);
 
-    /// <summary>Deletes the history before a revision. Later reads and watches of older revisions are refused.</summary>
-    /// <param name="revision">The oldest revision that can be read afterwards.</param>
-    /// <param name="isPhysical">True: wait until the history is deleted from the disk.</param>
-    /// <param name="cancellationToken">Ends the wait, but not the compaction.</param>
-    /// <exception cref="Grpc.GrpcException">The call was refused, or its outcome is unknown.</exception>
+    /// <inheritdoc />
+    public async Task<TransactionOutcome> CommitAsync(Transaction transaction, CancellationToken cancellationToken = default)
+    {
+        var answer = await TxnAsync(transaction.ToRequest(), cancellationToken).ConfigureAwait(false);
+        return new TransactionOutcome(answer.Succeeded, new Revision(answer.Header.Revision), OperationResult.All(answer));
+    }
+
+    /// <inheritdoc />
     public Task CompactAsync(Revision revision, bool isPhysical = false, CancellationToken cancellationToken = default) =>
         CompactAsync(new CompactionRequest { Revision = revision.Value, Physical = isPhysical }, cancellationToken);
 
-    /// <summary>Reads keys. This is repeated while members are unavailable.</summary>
+    /// <inheritdoc />
     public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default) =>
         _prefix.Strip(await _sender.ReadAsync(Service + "Range", _prefix.Add(request), RangeResponse.Parser, cancellationToken).ConfigureAwait(false));
 
-    /// <summary>
-    /// Reads keys in several parts, for ranges that are too large for one answer. Needs KvStore or etcd 3.7. Together, the parts are the answer of
-    /// <see cref="RangeAsync"/>. If the stream breaks, this throws, because the result would be incomplete.
-    /// </summary>
+    /// <inheritdoc />
     public async IAsyncEnumerable<RangeResponse> RangeStreamAsync(RangeRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var answers = _sender.StreamAsync(Service + "RangeStream", _prefix.Add(request), RangeStreamResponse.Parser, cancellationToken);
@@ -132,15 +116,15 @@ public sealed class KvCalls
         }
     }
 
-    /// <summary>Sets a key.</summary>
+    /// <inheritdoc />
     public async Task<PutResponse> PutAsync(PutRequest request, CancellationToken cancellationToken = default) =>
         _prefix.Strip(await _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Deletes keys.</summary>
+    /// <inheritdoc />
     public async Task<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CancellationToken cancellationToken = default) =>
         _prefix.Strip(await _sender.WriteAsync(Service + "DeleteRange", _prefix.Add(request), DeleteRangeResponse.Parser, cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Runs a transaction. If it only reads, it is repeated while members are unavailable.</summary>
+    /// <inheritdoc />
     public async Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellationToken = default)
     {
         var prefixed = _prefix.Add(request);
@@ -150,7 +134,7 @@ public sealed class KvCalls
         return _prefix.Strip(await answer.ConfigureAwait(false));
     }
 
-    /// <summary>Deletes the history before a revision.</summary>
+    /// <inheritdoc />
     public Task<CompactionResponse> CompactAsync(CompactionRequest request, CancellationToken cancellationToken = default) =>
         _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
 

@@ -9,7 +9,7 @@ namespace KvStore.Client;
 /// <summary>
 /// Creates and renews leases. For a lease that lives as long as its owner, use a <see cref="Session"/>. Thread-safe.
 /// </summary>
-public sealed class LeaseCalls
+public sealed class LeaseCalls : ILeaseCalls
 {
     /// <summary>etcd's error text for a lease that does not exist. A keep-alive answers with a TTL of zero instead.</summary>
     public const string NotFound = "etcdserver: requested lease not found";
@@ -24,38 +24,33 @@ public sealed class LeaseCalls
         _prefix = prefix;
     }
 
-    /// <summary>Creates a lease without renewing it. When it expires, the keys with this lease are deleted.</summary>
-    /// <param name="timeToLive">The time to live, rounded up to whole seconds. The server may make it longer.</param>
-    /// <param name="cancellationToken">Ends the wait. If the lease was created, it expires after its time to live.</param>
-    /// <exception cref="GrpcException">The call was refused, or its outcome is unknown.</exception>
+    /// <inheritdoc />
     public async Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
         var answer = await GrantAsync(new LeaseGrantRequest { TTL = Seconds(timeToLive) }, cancellationToken).ConfigureAwait(false);
         return new LeaseId(answer.ID);
     }
 
-    /// <summary>Ends a lease and deletes its keys.</summary>
-    /// <exception cref="GrpcException">The lease does not exist (not found), the call was refused, or its outcome is unknown.</exception>
+    /// <inheritdoc />
     public Task RevokeAsync(LeaseId lease, CancellationToken cancellationToken = default) =>
         RevokeAsync(new LeaseRevokeRequest { ID = lease.Value }, cancellationToken);
 
-    /// <summary>The remaining time of a lease. Null if it does not exist.</summary>
-    /// <exception cref="GrpcException">The call was refused, or no member answered in time.</exception>
+    /// <inheritdoc />
     public async Task<TimeSpan?> TimeToLiveAsync(LeaseId lease, CancellationToken cancellationToken = default)
     {
         var answer = await TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.Value }, cancellationToken).ConfigureAwait(false);
         return answer.TTL < 0 ? null : TimeSpan.FromSeconds(answer.TTL);
     }
 
-    /// <summary>Creates a lease. This is never sent twice, because the second lease would have no owner.</summary>
+    /// <inheritdoc />
     public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request, CancellationToken cancellationToken = default) =>
         _sender.WriteAsync(Service + "LeaseGrant", request, LeaseGrantResponse.Parser, cancellationToken);
 
-    /// <summary>Ends a lease.</summary>
+    /// <inheritdoc />
     public Task<LeaseRevokeResponse> RevokeAsync(LeaseRevokeRequest request, CancellationToken cancellationToken = default) =>
         _sender.WriteAsync(Service + "LeaseRevoke", request, LeaseRevokeResponse.Parser, cancellationToken);
 
-    /// <summary>The remaining time of a lease, and its keys. The time is -1 if the lease does not exist.</summary>
+    /// <inheritdoc />
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellationToken = default)
     {
         var answer = await _sender.ReadAsync(Service + "LeaseTimeToLive", request, LeaseTimeToLiveResponse.Parser, cancellationToken).ConfigureAwait(false);
@@ -64,12 +59,11 @@ public sealed class LeaseCalls
         return answer;
     }
 
-    /// <summary>Lists all leases of the cluster.</summary>
+    /// <inheritdoc />
     public Task<LeaseLeasesResponse> ListAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(Service + "LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser, cancellationToken);
 
-    /// <summary>Renews a lease once.</summary>
-    /// <exception cref="GrpcException">The lease does not exist (not found), or no member answered in time.</exception>
+    /// <inheritdoc />
     public async Task<LeaseKeepAliveResponse> KeepAliveOnceAsync(long id, CancellationToken cancellationToken = default)
     {
         using var timer = _sender.Options.CallTimeout is { } timeout ? new CancellationTokenSource(LongTimes.Limit(timeout), _sender.Options.Time) : null;
@@ -98,10 +92,7 @@ public sealed class LeaseCalls
         }
     }
 
-    /// <summary>
-    /// Renews a lease after each third of its time to live, until it is cancelled or the lease ends. A broken stream is opened again, if necessary with a new
-    /// token, because renewing twice does no harm.
-    /// </summary>
+    /// <inheritdoc />
     public async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var token = await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);

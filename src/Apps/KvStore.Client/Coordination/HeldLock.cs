@@ -6,7 +6,7 @@ namespace KvStore.Client;
 /// A lock that this client holds, until it is disposed or its session is lost. Use <see cref="Lost"/> as the cancellation token of the work under the lock, and
 /// <see cref="IsHeld"/> as a condition of its writes to the store. If the process was paused, the token is cancelled too late.
 /// </summary>
-public sealed class HeldLock : IAsyncDisposable
+public sealed class HeldLock : IHeldLock
 {
     private readonly Session _session;
     private readonly SessionQueue _queue;
@@ -23,16 +23,16 @@ public sealed class HeldLock : IAsyncDisposable
         Lost = session.Lost;
     }
 
-    /// <summary>The key of the lock.</summary>
+    /// <inheritdoc />
     public KvBytes Key => _entry.Key;
 
-    /// <summary>A number that is larger for each new holder. A resource can remember the largest one and refuse former holders.</summary>
+    /// <inheritdoc />
     public Revision Fence => _entry.Created;
 
-    /// <summary>A condition for transactions. It holds while this client has the lock.</summary>
+    /// <inheritdoc />
     public Condition IsHeld => _entry.IsHeld;
 
-    /// <summary>Cancelled when the session ends, and with it the lock.</summary>
+    /// <inheritdoc />
     public CancellationToken Lost { get; }
 
     /// <summary>Releases the lock. The next client in the queue gets it.</summary>

@@ -7,7 +7,7 @@ namespace KvStore.Client;
 /// The leadership of an election, until it is disposed or its session is lost. Use <see cref="Lost"/> as the cancellation token of the leader's work, and
 /// <see cref="IsHeld"/> as a condition of its writes to the store.
 /// </summary>
-public sealed class Leadership : IAsyncDisposable
+public sealed class Leadership : ILeadership
 {
     private readonly Session _session;
     private readonly SessionQueue _queue;
@@ -22,21 +22,19 @@ public sealed class Leadership : IAsyncDisposable
         Lost = session.Lost;
     }
 
-    /// <summary>The leader's key. Its value is what the leader proclaims.</summary>
+    /// <inheritdoc />
     public KvBytes Key => _entry.Key;
 
-    /// <summary>A number that is larger for each new leader.</summary>
+    /// <inheritdoc />
     public Revision Fence => _entry.Created;
 
-    /// <summary>A condition for transactions. It holds while this client is the leader.</summary>
+    /// <inheritdoc />
     public Condition IsHeld => _entry.IsHeld;
 
-    /// <summary>Cancelled when the session ends, and with it the leadership.</summary>
+    /// <inheritdoc />
     public CancellationToken Lost { get; }
 
-    /// <summary>Changes the value that the leader proclaims. This is repeated while members are unavailable.</summary>
-    /// <exception cref="PlaceLostException">This client is no longer the leader.</exception>
-    /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
+    /// <inheritdoc />
     public async Task ProclaimAsync(KvBytes value, CancellationToken cancellationToken = default)
     {
         var request = new TxnRequest

@@ -12,7 +12,7 @@ namespace KvStore.Client;
 /// The session counts its time from when a renewal was <em>sent</em>, so it ends before the lease ends at the server. Use <see cref="Lost"/> as the cancellation
 /// token of work that needs the session.
 /// </remarks>
-public sealed class Session : IAsyncDisposable
+public sealed class Session : IKvSession
 {
     /// <summary>How long disposing waits until the lease is revoked. After that, the lease expires by itself.</summary>
     private static readonly TimeSpan RevokeLimit = TimeSpan.FromSeconds(2);
@@ -32,16 +32,16 @@ public sealed class Session : IAsyncDisposable
         Ended = KeepAsync(sentAt);
     }
 
-    /// <summary>The lease, for <see cref="PutOptions.Lease"/>.</summary>
+    /// <inheritdoc />
     public LeaseId Lease { get; }
 
-    /// <summary>How long the lease exists without a renewal, as the server granted it.</summary>
+    /// <inheritdoc />
     public TimeSpan TimeToLive { get; }
 
-    /// <summary>Cancelled when the session ends, because it was lost or closed.</summary>
+    /// <inheritdoc />
     public CancellationToken Lost { get; }
 
-    /// <summary>Completes with the reason when the session ends. Never fails.</summary>
+    /// <inheritdoc />
     public Task<SessionEnd> Ended { get; }
 
     internal KvClient Client => _client;
@@ -71,7 +71,7 @@ public sealed class Session : IAsyncDisposable
         _lost.Dispose();
     }
 
-    /// <summary>Closes the session without revoking the lease, which expires later.</summary>
+    /// <inheritdoc />
     public async Task OrphanAsync()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
@@ -80,6 +80,15 @@ public sealed class Session : IAsyncDisposable
         _closing.Dispose();
         _lost.Dispose();
     }
+
+    async Task<IHeldLock> IKvSession.LockAsync(KvBytes name, CancellationToken cancellationToken) =>
+        await Locks.LockAsync(this, name, cancellationToken).ConfigureAwait(false);
+
+    async Task<IHeldLock?> IKvSession.TryLockAsync(KvBytes name, CancellationToken cancellationToken) =>
+        await Locks.TryLockAsync(this, name, cancellationToken).ConfigureAwait(false);
+
+    async Task<ILeadership> IKvSession.CampaignAsync(KvBytes election, KvBytes value, CancellationToken cancellationToken) =>
+        await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Marks the session as being in a queue. False if it already is, because a session has only one place in each queue.</summary>
     internal bool TryEnter(KvBytes line)

@@ -18,10 +18,10 @@ namespace KvStore.Client;
 /// </example>
 public sealed class Transaction
 {
-    private readonly KvCalls _calls;
+    private readonly IKvCalls _calls;
     private readonly TxnRequest _request = new();
 
-    internal Transaction(KvCalls calls) => _calls = calls;
+    internal Transaction(IKvCalls calls) => _calls = calls;
 
     /// <summary>Adds conditions. Without any, the operations of <see cref="Then"/> run.</summary>
     public Transaction If(params ReadOnlySpan<Condition> conditions)
@@ -51,13 +51,17 @@ public sealed class Transaction
     /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while members are unavailable.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
-    public async Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default)
-    {
-        var answer = await _calls.TxnAsync(_request, cancellationToken).ConfigureAwait(false);
-        return new TransactionOutcome(answer.Succeeded, new Revision(answer.Header.Revision), OperationResult.All(answer));
-    }
+    public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) => _calls.CommitAsync(this, cancellationToken);
 
-    internal TxnRequest ToRequest() => _request;
+    /// <summary>The message that is sent, not a copy. A test can check the conditions and operations in it.</summary>
+    public TxnRequest ToRequest() => _request;
+}
+
+/// <summary>Builds transactions. This is not a member of <see cref="IKvCalls"/>, so that it works on a mock without any setup.</summary>
+public static class KvTransactions
+{
+    /// <inheritdoc cref="KvCalls.Transaction" />
+    public static Transaction Transaction(this IKvCalls calls) => new(calls);
 }
 
 /// <summary>An operation in a transaction.</summary>
@@ -90,21 +94,17 @@ public sealed class Operation
 /// <summary>The result of one operation in a transaction. Only the property for its kind is set.</summary>
 public sealed record OperationResult
 {
-    private OperationResult()
-    {
-    }
-
     /// <summary>The result of <see cref="Operation.Get"/> or <see cref="Operation.GetRange"/>.</summary>
-    public RangeResult? Range { get; private init; }
+    public RangeResult? Range { get; init; }
 
     /// <summary>The result of <see cref="Operation.Put"/>.</summary>
-    public PutResult? Put { get; private init; }
+    public PutResult? Put { get; init; }
 
     /// <summary>The result of <see cref="Operation.Delete"/>.</summary>
-    public DeleteResult? Delete { get; private init; }
+    public DeleteResult? Delete { get; init; }
 
     /// <summary>The result of <see cref="Operation.Nested"/>.</summary>
-    public TransactionOutcome? Nested { get; private init; }
+    public TransactionOutcome? Nested { get; init; }
 
     /// <summary>The entry of <see cref="Operation.Get"/>. Null if the key does not exist.</summary>
     public KvEntry? Entry => Range is { Entries: [var first, ..] } ? first : null;

@@ -9,7 +9,7 @@ namespace KvStore.Client;
 /// A watch that the server has confirmed. It misses no later change, even if connections or members fail. Only one reader is allowed; another thread may request
 /// progress. Disposing ends the watch.
 /// </summary>
-public sealed class KeyWatch : IAsyncDisposable
+public sealed class KeyWatch : IKeyWatch
 {
     private readonly Watcher _watcher;
     private readonly CancellationTokenSource _closing;
@@ -23,7 +23,7 @@ public sealed class KeyWatch : IAsyncDisposable
         _answers = answers;
     }
 
-    /// <summary>The store's revision when the watch was confirmed. Without <see cref="WatchOptions.From"/>, the watch receives later revisions.</summary>
+    /// <inheritdoc />
     public Revision ConfirmedAt { get; private set; }
 
     internal static async Task<KeyWatch> StartAsync(Watcher watcher, CancellationToken cancellationToken)
@@ -43,23 +43,18 @@ public sealed class KeyWatch : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for the next batch. Cancelling ends only the wait; the next read returns the batch.</summary>
-    /// <exception cref="CompactedException">The next revision of the watch was compacted. The watch started too early, or was too slow.</exception>
-    /// <exception cref="GrpcException">The server ended the watch, for example because a permission was revoked.</exception>
+    /// <inheritdoc />
     public async ValueTask<WatchBatch> ReadAsync(CancellationToken cancellationToken = default) =>
         WatchBatch.Of(await NextAsync(cancellationToken).ConfigureAwait(false));
 
-    /// <summary>Returns all batches until the token is cancelled. The same as calling <see cref="ReadAsync"/> in a loop.</summary>
+    /// <inheritdoc />
     public async IAsyncEnumerable<WatchBatch> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         while (true)
             yield return await ReadAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Requests a progress notification. The server first sends all earlier changes, then a batch without events. Does nothing while the watch is moving to another
-    /// member.
-    /// </summary>
+    /// <inheritdoc />
     public Task RequestProgressAsync(CancellationToken cancellationToken = default) => _watcher.RequestProgressAsync(cancellationToken);
 
     /// <summary>Ends the watch.</summary>

@@ -1,0 +1,19 @@
+using KvStore.Primitives;
+
+namespace KvStore.Client;
+
+/// <summary>A lock that this client holds. Disposing releases it. Implemented by <see cref="HeldLock"/>.</summary>
+public interface IHeldLock : IAsyncDisposable
+{
+    /// <summary>The key of the lock.</summary>
+    KvBytes Key { get; }
+
+    /// <summary>A number that is larger for each new holder. A resource can remember the largest one and refuse former holders.</summary>
+    Revision Fence { get; }
+
+    /// <summary>A condition for transactions. It holds while this client has the lock.</summary>
+    Condition IsHeld { get; }
+
+    /// <summary>Cancelled when the session ends, and with it the lock.</summary>
+    CancellationToken Lost { get; }
+}
