@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Lays out the files that the Debian package and the archive share.
+#
+#   make-tree.sh PROGRAMS VERSION FOLDER PREFIX
+#
+# PROGRAMS is a folder with kvstore, kvctl and their libraries. FOLDER gets the files that will be installed below PREFIX.
+set -euo pipefail
+[ $# = 4 ] || { echo "usage: make-tree.sh PROGRAMS VERSION FOLDER PREFIX" >&2; exit 2; }
+programs=$1 version=$2 tree=$3 prefix=$4
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+
+mkdir -p "$tree"/{bin,lib/{kvstore,systemd/system}} \
+  "$tree"/share/{man/man1,doc/kvstore,kvstore,bash-completion/completions,fish/vendor_completions.d}
+
+# The programs look for RocksDB's library beside their own file.
+cp -rL "$programs/." "$tree/lib/kvstore"
+find "$tree/lib/kvstore" -name '*.so' -exec chmod a-x {} +
+for name in kvstore kvctl; do
+  [ -x "$programs/$name" ] || { echo "make-tree.sh: $programs/$name is missing" >&2; exit 1; }
+  ln -s "../lib/kvstore/$name" "$tree/bin/$name"
+  "$root/deploy/package/make-man-page.sh" "$programs/$name" "$version" | gzip -9n >"$tree/share/man/man1/$name.1.gz"
+done
+install "$root/deploy/backup/backup.sh" "$root/deploy/certs/make-certs.sh" "$tree/share/kvstore/"
+
+sed -E "s|^ExecStart=[^ ]*|ExecStart=$prefix/bin/kvstore|; s|file:///usr/share|file://$prefix/share|" \
+  "$root/deploy/systemd/kvstore.service" >"$tree/lib/systemd/system/kvstore.service"
+cp "$root/deploy/package/kvstore.env" "$tree/share/kvstore/kvstore.env"
+cp "$root/deploy/systemd/kvstore.env" "$tree/share/kvstore/member.env"
+cp -r "$root/deploy/monitoring" "$tree/share/kvstore/"
+cp "$root/LICENSE" "$root"/docs/{OPERATIONS,KVCTL}.md "$tree/share/doc/kvstore/"
+
+if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi
+mkdir -p "$tree/share/zsh/$zsh"
+"$programs/kvctl" completion zsh >"$tree/share/zsh/$zsh/_kvctl"
+"$programs/kvctl" completion bash >"$tree/share/bash-completion/completions/kvctl"
+"$programs/kvctl" completion fish >"$tree/share/fish/vendor_completions.d/kvctl.fish"
+chmod -R u=rwX,go=rX "$tree"
