@@ -1,5 +1,4 @@
 using KvStore.Platform;
-using KvStore.Platform.Linux;
 using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
 

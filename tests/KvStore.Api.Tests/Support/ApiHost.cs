@@ -4,7 +4,6 @@ using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Platform.Linux;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;

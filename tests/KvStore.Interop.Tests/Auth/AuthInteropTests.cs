@@ -1,9 +1,9 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using Google.Protobuf;
+using KvStore.Api;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
-using KvStore.Platform.Linux;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Api;
 using KvStore.Grpc.Server;
-using KvStore.Platform.Linux;
 using KvStore.StateMachine;
 using Serilog;
 

@@ -2,7 +2,7 @@ using System.Text.Encodings.Web;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace KvStore.Server;
+namespace KvStore.Api;
 
 /// <summary>
 /// Redirects a request whose path has empty or dotted parts to the clean path, as Go's router does. Kestrel cleans the path itself, so the original one

@@ -1,19 +1,17 @@
 using System.IO.Compression;
 using System.Text;
-using KvStore.Api;
 using KvStore.Grpc.Server;
-using KvStore.Node;
 using Microsoft.AspNetCore.Http;
 
-namespace KvStore.Server;
+namespace KvStore.Api;
 
 /// <summary>Answers HTTP requests as etcd does: the JSON gateway, /health, /livez, /readyz, /version, /metrics and /debug/vars.</summary>
 /// <param name="services">Answers the checks and /version.</param>
 /// <param name="metrics">Writes the page of /metrics.</param>
-/// <param name="status">The node's status.</param>
+/// <param name="variables">Writes the page of /debug/vars. Null: there is no such page.</param>
 /// <param name="gateway">Null with --enable-grpc-gateway=false.</param>
 /// <param name="answers">The memory limit for answers that clients have not read yet.</param>
-internal sealed class HttpEndpoints(EtcdServices services, Func<string> metrics, Func<NodeStatus> status, JsonGateway? gateway, AnswerBudget answers)
+public sealed class HttpEndpoints(EtcdServices services, Func<string> metrics, Func<string>? variables, JsonGateway? gateway, AnswerBudget answers)
 {
     private const string PlainText = "text/plain; charset=utf-8";
 
@@ -35,7 +33,7 @@ internal sealed class HttpEndpoints(EtcdServices services, Func<string> metrics,
             path = GatewayRoutes.Prefix + path[GatewayRoutes.BetaPrefix.Length..];
         if (gateway is not null && path.StartsWith(GatewayRoutes.Prefix, StringComparison.Ordinal))
             return gateway.AnswerAsync(http, path);
-        return AnswerPlainAsync(http, path, isKnown: path is "/version" or "/debug/vars" || IsKnownToMetrics(path));
+        return AnswerPlainAsync(http, path, isKnown: path == "/version" || (path == "/debug/vars" && variables is not null) || IsKnownToMetrics(path));
     }
 
     /// <summary>Answers requests on --listen-metrics-urls: only health and metrics.</summary>
@@ -78,7 +76,7 @@ internal sealed class HttpEndpoints(EtcdServices services, Func<string> metrics,
             case "/metrics":
                 return ValueTask.FromResult(new HttpAnswer(200, "text/plain; version=0.0.4; charset=utf-8", metrics()));
             case "/debug/vars":
-                return ValueTask.FromResult(new HttpAnswer(200, "application/json; charset=utf-8", DebugVariables.Describe(status())));
+                return ValueTask.FromResult(new HttpAnswer(200, "application/json; charset=utf-8", variables!()));
             default:
                 var slash = path.IndexOf('/', 1);
                 var only = slash < 0 ? null : path[(slash + 1)..];

@@ -1,7 +1,8 @@
 using System.Text.RegularExpressions;
+using KvStore.Platform;
 using Bcrypt = BCrypt.Net.BCrypt;
 
-namespace KvStore.Platform.Linux;
+namespace KvStore.Api;
 
 /// <summary>Hashes passwords with bcrypt, using BCrypt.Net-Next (docs/adr/0010). As in etcd, the hashes begin with <c>$2a$</c>.</summary>
 public sealed partial class BcryptPasswords : IPasswordHashes
