@@ -22,6 +22,9 @@ public static class StateTables
     /// <summary>Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these keys.</summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
+    /// <summary>The target version of a downgrade; empty if there is none.</summary>
+    public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
+
     /// <summary>Reads leases, users, roles, alarms and the cluster's records like a start. Returns false or throws if a start would fail.</summary>
     public static bool AreReadable(IOrderedStore store)
     {

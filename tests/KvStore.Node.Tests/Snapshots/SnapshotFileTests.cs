@@ -36,6 +36,17 @@ public sealed class SnapshotFileTests
         SnapshotFixture.Table(store, 'a').Should().HaveCount(3);
     }
 
+    /// <summary>etcd 3.6 does not start with a file of a later version.</summary>
+    [Fact]
+    public void File_DuringADowngrade_HasTheTargetVersion()
+    {
+        var cluster = TestCluster.Found(1, seed: 5);
+        var member = cluster.Leader();
+        var downgrade = new Protocol.Commands.Downgrade { Enabled = true, TargetVersion = "3.6.0" };
+        cluster.AwaitOk(member, member.Propose(CommandKind.Downgrade, downgrade.ToByteArray()));
+        SnapshotStatus.Of(SnapshotFixture.Open(SnapshotFixture.Save(cluster, member))).Version.Should().Be("3.6.0");
+    }
+
     /// <summary>
     /// Keys of a lease that is not in the file, and is granted one day: it has them on a member that was restarted since as on one that was not,
     /// but for those that were written again.

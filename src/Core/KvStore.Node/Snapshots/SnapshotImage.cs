@@ -17,7 +17,8 @@ public sealed class SnapshotImage
     public const int SumBytes = SHA256.HashSizeInBytes;
 
     /// <summary>
-    /// The storage version, which etcd writes since 3.6 and `snapshot status` shows. An etcd server accepts its own minor version and earlier ones.
+    /// The storage version, which etcd writes since 3.6 and `snapshot status` shows. An etcd server accepts its own minor version and earlier
+    /// ones. So during a downgrade, the file has the target version instead; the records are the same.
     /// </summary>
     public const string StorageVersion = "3.7.0";
 
@@ -29,6 +30,9 @@ public sealed class SnapshotImage
         _store = store;
         _layout = layout;
     }
+
+    /// <summary>The storage version in this file.</summary>
+    public string Version => VersionOf(_store);
 
     /// <summary>The size of the whole file in bytes, including the hash.</summary>
     public long TotalBytes => ((long)_layout.Pages * BoltFormat.PageBytes) + SumBytes;
@@ -190,11 +194,13 @@ public sealed class SnapshotImage
             file.Add(EtcdFile.FinishedKey, number[..EtcdFile.WriteRevision(number, new ItemRevision(finished, 0), isTombstone: false)]);
         if (scheduled > Revision.Zero)
             file.Add(EtcdFile.ScheduledKey, number[..EtcdFile.WriteRevision(number, new ItemRevision(scheduled, 0), isTombstone: false)]);
-        file.Add(EtcdFile.StorageVersionKey, System.Text.Encoding.ASCII.GetBytes(StorageVersion));
+        file.Add(EtcdFile.StorageVersionKey, System.Text.Encoding.ASCII.GetBytes(VersionOf(store)));
         BinaryPrimitives.WriteUInt64BigEndian(number, term.Value);
         file.Add(EtcdFile.TermKey, number[..sizeof(ulong)]);
         file.EndBucket();
     }
+
+    private static string VersionOf(IOrderedStore store) => StateTables.DowngradeTarget(store) is { Length: > 0 } target ? target : StorageVersion;
 
     private static void WriteEmpty(BoltWriter file, string bucket)
     {

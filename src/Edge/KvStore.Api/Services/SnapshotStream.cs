@@ -37,16 +37,17 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         }
     }
 
-    private async ValueTask SendAsync(GrpcCall call, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
+    private static async ValueTask SendAsync(GrpcCall call, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
     {
         // The checksum is not counted, because etcd's clients expect 0 remaining bytes with it.
         var left = image.TotalBytes - SnapshotImage.SumBytes;
+        var version = image.Version;
         foreach (var piece in image.Pieces(PieceBytes))
         {
             call.CancellationToken.ThrowIfCancellationRequested();
             left = Math.Max(left - piece.Length, 0);
             // The message uses the piece's memory, so it must be written before the next piece is made.
-            var response = new SnapshotResponse { RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece), Version = options.StorageVersion };
+            var response = new SnapshotResponse { RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece), Version = version };
             await responses.WriteAsync(response).ConfigureAwait(false);
         }
     }
