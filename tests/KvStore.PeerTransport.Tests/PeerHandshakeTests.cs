@@ -14,15 +14,16 @@ public sealed class PeerHandshakeTests
     {
         var heard = new TaskCompletionSource<GrpcStatus>();
         var said = new TaskCompletionSource<(EndPoint?, MemberId, string)>();
+        var own = IPAddress.Parse("127.0.0.2");
         await using var a = await Member.StartAsync(
-            1, new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }, options => options with { Cluster = new ClusterId(0xBAD) });
+            1, new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }, options => options with { Cluster = new ClusterId(0xBAD), LocalAddress = own });
         await using var b = await Member.StartAsync(2, new PeerEvents { OnRefused = (remote, from, why) => said.TrySetResult((remote, from, why)) });
         a.Meet(b);
         a.Start();
         b.Start();
         (await heard.Task.WaitAsync(Patience)).Should().Be(new GrpcStatus(StatusCode.FailedPrecondition, "cluster ID mismatch: remote bad, local c1"));
         var (remote, from, why) = await said.Task.WaitAsync(Patience);
-        ((IPEndPoint)remote!).Address.Should().Be(IPAddress.Loopback);
+        ((IPEndPoint)remote!).Address.Should().Be(own);
         (from, why).Should().Be((a.Id, "cluster ID mismatch: remote bad, local c1"));
         b.Inbox.IsEmpty(PeerChannel.Log).Should().BeTrue();
     }

@@ -65,6 +65,17 @@ public sealed class PasswordTests
         (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain", Password = AuthHost.Password })).Should().Be(failed);
     }
 
+    /// <summary>etcd stores the hash of an empty password, and such users arrive here with its snapshots.</summary>
+    [Fact]
+    public async Task HashOfAnEmptyPassword_LetsNobodyIn()
+    {
+        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5)));
+        await using var host = await AuthHost.StartAsync(security);
+        var hash = Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(security.Passwords.Hash("", security.BcryptCost)));
+        await host.CallAsync<AuthUserChangePasswordResponse>("root", "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "plain", HashedPassword = hash });
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain" })).Should().Contain("authentication failed");
+    }
+
     [Fact]
     public async Task ShortPassword_IsRefused_WhereAMinimumIsSet()
     {

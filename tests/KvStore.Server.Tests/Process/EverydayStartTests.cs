@@ -29,6 +29,17 @@ public sealed class EverydayStartTests
         renamed.Process.Errors.Should().Contain("(ignored, because the member already has its data)");
     }
 
+    [Fact]
+    public async Task NewMember_WithANameInOneFlagAndItsAddressInAnother_Starts()
+    {
+        using var folder = new TestFolder();
+        using var plain = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        using var member = plain.With("--initial-advertise-peer-urls", string.Create(CultureInfo.InvariantCulture, $"http://localhost:{plain.PeerPort}"));
+        member.Start();
+        await member.UntilReadyAsync(Patience);
+        (await member.IsHealthyAsync()).Should().BeTrue();
+    }
+
     /// <summary>A shell lets what it starts with "&amp;" ignore interrupts; scripts end their members by one all the same.</summary>
     [Fact]
     public async Task Signals_MeanWhatTheyMeanToEtcd()
