@@ -44,7 +44,9 @@ public sealed class GrpcMiddleware
     public long CallsInFlight => Interlocked.Read(ref _callsInFlight);
 
     /// <summary>Answers a gRPC request, or passes the request to <paramref name="next"/>.</summary>
-    public Task InvokeAsync(HttpContext context, RequestDelegate next)
+    public Task InvokeAsync(HttpContext context, RequestDelegate next) => InvokeAsync(context, next, isNested: false);
+
+    internal Task InvokeAsync(HttpContext context, RequestDelegate next, bool isNested)
     {
         var request = context.Request;
         if (!HttpProtocol.IsHttp2(request.Protocol))
@@ -62,19 +64,32 @@ public sealed class GrpcMiddleware
 
         if (!TryReadTimeout(request.Headers, out var timeout, out var refusal) || !TryReadMetadata(request.Headers, out refusal))
             return Refuse(context, StatusCodes.Status400BadRequest, refusal);
-        return RunAsync(new GrpcCall(this, context, entry) { Timeout = timeout });
+        return RunAsync(new GrpcCall(this, context, isNested ? entry.Uncounted() : entry) { Timeout = timeout, IsNested = isNested });
     }
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
 
     internal void OnSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
 
+    // One asynchronous method for the whole call: each further one would allocate its state when the call waits.
     private async Task RunAsync(GrpcCall call)
     {
         Begin(call);
         var status = Admission(call);
         if (status.IsOK)
-            status = await call.RunAsync().ConfigureAwait(false);
+        {
+            try
+            {
+                await call.RunMethodAsync().ConfigureAwait(false);
+                await call.EndAnswerAsync().ConfigureAwait(false);
+                status = call.MethodStatus;
+            }
+            catch (Exception failure)
+            {
+                status = call.StatusOf(failure);
+            }
+        }
+
         if (!call.Http.Response.HasStarted)
             call.SetContentType();
         End(call, status);
@@ -107,6 +122,7 @@ public sealed class GrpcMiddleware
         WriteStatus(call.Http.Response, status);
         CallSpans.End(call.Span, status);
         Options.OnFinished?.Invoke(call, status);
+        call.ReleaseRequest();
     }
 
     // Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.

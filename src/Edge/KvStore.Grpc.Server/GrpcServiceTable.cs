@@ -61,6 +61,9 @@ public sealed class GrpcServiceTable
 internal sealed record MethodEntry(RpcMethod Method, RequestDelegate Run, bool OutlivesServer)
 {
     public MethodCounters Counters { get; } = new(Method);
+
+    /// <summary>The same method, with counters that no metric shows.</summary>
+    public MethodEntry Uncounted() => new(Method, Run, OutlivesServer);
 }
 
 /// <summary>Counters of one method since the start. Written and read by any thread.</summary>

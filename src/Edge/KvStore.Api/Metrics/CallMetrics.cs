@@ -43,7 +43,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>.</summary>
     public void OnFinished(GrpcCall call, GrpcStatus status)
     {
-        if (measuresTime)
+        if (measuresTime && !call.IsNested)
             _times[call.Method].Observe(call.Elapsed);
         if (_requests.TryGetValue(call.Method, out var times))
         {
@@ -73,6 +73,8 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
 
     public void OnAdmitted(GrpcCall call)
     {
+        if (call.IsNested)
+            return;
         var version = call.Header(VersionHeader);
         var counts = version is null || !MetadataText.TryDecode(version, out version) ? _unknown
             : _byVersion.TryGetValue(version, out var known) ? known

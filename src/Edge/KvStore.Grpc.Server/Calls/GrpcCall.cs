@@ -25,6 +25,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     private readonly long _arrived;
     private IHttpRequestLifetimeFeature? _connection;
     private CallClock? _clock;
+    private RequestBody? _request;
     private ResponseBody? _response;
 
     internal GrpcCall(GrpcMiddleware middleware, HttpContext http, MethodEntry entry)
@@ -36,6 +37,15 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     public RpcMethod Method => Entry.Method;
+
+    /// <summary>True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.</summary>
+    public bool IsNested { get; internal init; }
+
+    /// <summary>The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/> returns.</summary>
+    public ReadOnlySpan<byte> Request => _request is null ? default : _request.Message.Span;
+
+    /// <summary>The bytes of all answers so far, with their prefixes.</summary>
+    public long AnswerBytes => _response?.Bytes ?? 0;
 
     /// <summary>The timeout that the caller sent; null for no limit.</summary>
     public TimeSpan? Timeout { get; internal set; }
@@ -94,7 +104,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     internal System.Diagnostics.Activity? Span { get; set; }
 
     /// <summary>The status for an exception that ended the handler.</summary>
-    private GrpcStatus StatusOf(Exception exception)
+    internal GrpcStatus StatusOf(Exception exception)
     {
         if (exception is GrpcException grpc)
             return grpc.Status;
@@ -200,36 +210,27 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }
 
-    /// <summary>
-    /// Lets Grpc.AspNetCore run the method, and returns the call's status. From here on, this type provides the request's lifetime and its
-    /// bodies.
-    /// </summary>
-    internal async ValueTask<GrpcStatus> RunAsync()
+    /// <summary>Lets Grpc.AspNetCore run the method. From here on, this type provides the request's lifetime and its bodies.</summary>
+    internal Task RunMethodAsync()
     {
         _connection = _http.Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
-        var request = new RequestBody(this);
+        _request = new RequestBody(this);
         _response = new ResponseBody(this);
         _http.Features.Set<IHttpRequestLifetimeFeature>(this);
-        _http.Features.Set<IRequestBodyPipeFeature>(request);
+        _http.Features.Set<IRequestBodyPipeFeature>(_request);
         _http.Features.Set<IHttpResponseBodyFeature>(_response);
         // The call has its own timer. The package would create one for each call, even if it is answered at once.
         if (Timeout is not null)
             _http.Request.Headers.GrpcTimeout = default;
-        try
-        {
-            await Entry.Run(_http).ConfigureAwait(false);
-            await _response.EndAsync().ConfigureAwait(false);
-            return StatusOf(_http.Features.GetRequiredFeature<IServerCallContextFeature>().ServerCallContext.Status);
-        }
-        catch (Exception failure)
-        {
-            return StatusOf(failure);
-        }
-        finally
-        {
-            request.Release();
-        }
+        return Entry.Run(_http);
     }
+
+    internal ValueTask EndAnswerAsync() => _response!.EndAsync();
+
+    /// <summary>The status with which the method has ended.</summary>
+    internal GrpcStatus MethodStatus => StatusOf(_http.Features.GetRequiredFeature<IServerCallContextFeature>().ServerCallContext.Status);
+
+    internal void ReleaseRequest() => _request?.Release();
 
     /// <summary>For an exception of a service, the package keeps both the exception and its own status.</summary>
     private GrpcStatus StatusOf(Status status) => status.DebugException switch

@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the same middleware as any other, with its checks and
-/// counters, but no socket and no TLS. It has a certificate only if that of another caller is passed on. Disposing the channel ends the
+/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the same middleware as any other, with its checks,
+/// but no socket and no TLS. It has a certificate only if that of another caller is passed on. Disposing the channel ends the
 /// call and waits until the handler has returned.
 /// </summary>
 public sealed class LocalChannel : IAsyncDisposable
@@ -65,8 +65,12 @@ public sealed class LocalChannel : IAsyncDisposable
     }
 
     /// <summary>Opens a channel for a call on behalf of the caller of <paramref name="outer"/>, with its metadata and certificate.</summary>
-    public static LocalChannel Open(GrpcCall outer, CancellationToken cancellationToken) =>
-        new(outer.Middleware, outer.Http.Request.Headers, outer.Http, outer.Http.Features.Get<ITlsConnectionFeature>(), cancellationToken);
+    public static LocalChannel Open(GrpcCall outer, CancellationToken cancellationToken)
+    {
+        var channel = new LocalChannel(outer.Middleware, outer.Http.Request.Headers, outer.Http, outer.Http.Features.Get<ITlsConnectionFeature>(), cancellationToken);
+        channel._handler.IsNested = true;
+        return channel;
+    }
 
     /// <summary>Writes the converted answer to the client. It still counts as the answer of the call.</summary>
     public async ValueTask PassOnAsync(PipeWriter reader, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
@@ -89,6 +93,8 @@ public sealed class LocalChannel : IAsyncDisposable
         public LocalExchange Exchange => exchange;
 
         public IHeaderDictionary Headers => headers;
+
+        public bool IsNested { get; set; }
 
         public async ValueTask EndAsync()
         {
@@ -122,7 +128,7 @@ public sealed class LocalChannel : IAsyncDisposable
             await start.ConfigureAwait(false);
             try
             {
-                await middleware.InvokeAsync(context, static _ => throw new InvalidOperationException("a local call needs a method of the service table")).ConfigureAwait(false);
+                await middleware.InvokeAsync(context, static _ => throw new InvalidOperationException("a local call needs a method of the service table"), IsNested).ConfigureAwait(false);
                 foreach (var (name, values) in exchange.Trailers)
                     response.TrailingHeaders.TryAddWithoutValidation(name, values.AsEnumerable());
             }

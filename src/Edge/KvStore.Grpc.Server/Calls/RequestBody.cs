@@ -25,6 +25,9 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
 
     public PipeReader Reader => this;
 
+    /// <summary>The message that was read last, without its prefix; empty once its memory is given back.</summary>
+    public ReadOnlyMemory<byte> Message { get; private set; }
+
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         ReturnRented();
@@ -99,6 +102,7 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
             1 => throw new GrpcException(StatusCode.Internal, GrpcTexts.CompressedWithoutEncoding),
             _ => throw new GrpcException(GrpcTexts.UnexpectedFlag(flag)),
         };
+        Message = message.First[HeadBytes..];
         call.Entry.Counters.OnReceived();
         call.Middleware.OnReceived(HeadBytes + length);
         return true;
@@ -135,6 +139,7 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
         if (_rented is not null)
             ArrayPool<byte>.Shared.Return(_rented);
         _rented = null;
+        Message = default;
     }
 
     private void GiveBack()

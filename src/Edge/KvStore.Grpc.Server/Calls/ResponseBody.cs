@@ -36,6 +36,8 @@ internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBod
 
     public Stream Stream => _connection.Stream;
 
+    public long Bytes => _bytes;
+
     private bool IsLarge => _last is not null || _later is { WrittenCount: > 0 };
 
     // A unary answer is sent completely once it has begun, because its command is already executed.
