@@ -27,7 +27,6 @@ public sealed class MvccWriter : MvccReader
     private readonly ByteWriter _keyKey = new();
     private bool _inTxn;
     private int _nextSub;
-    private int _operations;
     private WriteCounts _counts;
 
     internal MvccWriter(StoreState state, MvccOptions options)
@@ -86,7 +85,6 @@ public sealed class MvccWriter : MvccReader
     {
         Check.That(_inTxn && !key.IsEmpty, "a put is part of a transaction and has a key");
         _counts = _counts with { Puts = _counts.Puts + 1, PutBytes = _counts.PutBytes + key.Length + value.Length };
-        _operations++;
         var newest = NewestOf(key, out var previous);
         var record = new VersionRecord
         {
@@ -112,7 +110,6 @@ public sealed class MvccWriter : MvccReader
     {
         Check.That(_inTxn, "a delete is part of a transaction");
         _counts = _counts with { DeleteRanges = _counts.DeleteRanges + 1 };
-        _operations++;
         _deleted.Clear();
         // Find all keys first and delete them afterwards, because a cursor is invalid after a change.
         for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext();)
@@ -142,9 +139,6 @@ public sealed class MvccWriter : MvccReader
         if (changed)
             _state.Current = _state.Current.Next;
         _nextSub = 0;
-        if (_operations > 1)
-            _counts = _counts with { Txns = _counts.Txns + 1 };
-        _operations = 0;
         return new TxnResult(_state.Current, changed);
     }
 
@@ -280,8 +274,7 @@ public readonly record struct TxnResult(Revision Revision, bool Changed);
 /// <param name="Puts">Keys written.</param>
 /// <param name="PutBytes">The size of their keys and values in bytes.</param>
 /// <param name="DeleteRanges">The number of delete operations; each may have deleted any number of keys.</param>
-/// <param name="Txns">Transactions with more than one operation.</param>
-public readonly record struct WriteCounts(long Puts, long PutBytes, long DeleteRanges, long Txns);
+public readonly record struct WriteCounts(long Puts, long PutBytes, long DeleteRanges);
 
 /// <summary>A deleted key and its last version. The key's bytes stay valid as long as they are in use.</summary>
 public readonly record struct DeletedKey(ReadOnlyMemory<byte> Key, KeyVersion Previous);

@@ -27,7 +27,7 @@ public interface IKvNode
     /// True if reads that <paramref name="table"/> allowed may be answered from the views opened so far. This is so if users and
     /// roles have not changed in between, or if authentication was disabled all the time (N-7).
     /// </summary>
-    bool IsInForce(AuthTable table);
+    bool IsCurrent(AuthTable table);
 
     WatchStatistics Watch { get; }
 

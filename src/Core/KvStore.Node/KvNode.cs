@@ -131,7 +131,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     // Called by the API.
 
-    public bool IsInForce(AuthTable table) => _stores.IsInForce(table);
+    public bool IsCurrent(AuthTable table) => _stores.IsCurrent(table);
 
     public MvccView OpenView() => _stores.Current.Mvcc.OpenView();
 
@@ -163,7 +163,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         {
             PeerFrameKind.Raft => _consensus.TryPost(ConsensusMessage.Peer(new PeerArrival(decoded.Message)), PostingThread.Shared),
             PeerFrameKind.Snapshot => _background.TryPost(new BackgroundMessage.SnapshotFrame(from, decoded.Part!), PostingThread.Shared),
-            _ => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.ToldRemoved(from)), PostingThread.Shared),
+            _ => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.RemovalReported(from)), PostingThread.Shared),
         };
     }
 

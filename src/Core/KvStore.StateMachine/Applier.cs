@@ -68,7 +68,7 @@ public sealed class Applier
     public AuthTable Auth => _auth.Table;
 
     /// <summary>The number of operations since the store was opened.</summary>
-    public ApplyCounts Counts => new(_writer.Counts, _leasesGranted, _leasesRevoked);
+    public ApplyCounts Counts => new(_writer.Counts, _txns.Reads, _txns.Compound, _leasesGranted, _leasesRevoked);
 
     /// <summary>The size of the current batch in bytes. The caller must commit before it grows too large.</summary>
     public int BatchBytes => _writer.Batch.Length;
@@ -243,8 +243,15 @@ public sealed record ApplierOptions
     public ITokenAssignments Tokens { get; init; } = NoTokens.Instance;
 }
 
-/// <summary>The number of operations since the store was opened; for metrics.</summary>
-/// <param name="Writes">Operations on the key space.</param>
+/// <summary>The number of applied operations; for metrics.</summary>
+/// <param name="Writes">Puts and deletes.</param>
+/// <param name="Reads">Comparisons and ranges in transactions.</param>
+/// <param name="Txns">Transactions with more than one operation.</param>
 /// <param name="LeasesGranted">Granted leases.</param>
 /// <param name="LeasesRevoked">Leases revoked by a client or after their expiry.</param>
-public readonly record struct ApplyCounts(WriteCounts Writes, long LeasesGranted, long LeasesRevoked);
+public readonly record struct ApplyCounts(WriteCounts Writes, long Reads, long Txns, long LeasesGranted, long LeasesRevoked)
+{
+    public ApplyCounts Plus(in ApplyCounts more) => new(
+        new WriteCounts(Writes.Puts + more.Writes.Puts, Writes.PutBytes + more.Writes.PutBytes, Writes.DeleteRanges + more.Writes.DeleteRanges),
+        Reads + more.Reads, Txns + more.Txns, LeasesGranted + more.LeasesGranted, LeasesRevoked + more.LeasesRevoked);
+}

@@ -38,7 +38,7 @@ public sealed class EtcdServices : IDisposable
         PeerCalls = new PeerCalls(leases, new CorruptionCheck(node, gateway, peers, options), promotion, progress);
         Table = new GrpcServiceTable();
         _passwords = new PasswordHasher(security);
-        var kv = new KvService(node, gateway, quota, headers, options);
+        var kv = new KvService(node, gateway, quota, headers, measures, options);
         var watch = new WatchService(node, gateway, headers, _leaders, measures, options);
         var lease = new LeaseService(node, gateway, leases, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, gateway, promotion, proposals, headers, measures, options);

@@ -66,7 +66,7 @@ public sealed class ThreadPoolGuard : IDisposable
     {
         ThreadPool.GetMinThreads(out _ownWorkers, out _ports);
         ThreadPool.GetMaxThreads(out _workersMax, out _portsMax);
-        _thread = new Thread(Run) { Name = "pool reserve", IsBackground = true };
+        _thread = new Thread(Run) { Name = "pool guard", IsBackground = true };
         _thread.Start();
     }
 

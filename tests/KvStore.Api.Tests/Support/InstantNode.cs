@@ -78,7 +78,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public List<MembershipRequest> Changes { get; } = [];
 
-    public bool IsInForce(AuthTable table) => ReferenceEquals(_applier.Auth, table);
+    public bool IsCurrent(AuthTable table) => ReferenceEquals(_applier.Auth, table);
 
     /// <summary>Runs once before the next view is opened, when the next linearizable read is asked for, or when the next command is proposed.</summary>
     public Action? BeforeNextView { get; set; }

@@ -13,6 +13,18 @@ public sealed partial class MetricsContractTests
         ("/v3/maintenance/defragment", "{}"), ("/v3/maintenance/hash", "{}"), ("/v3/maintenance/hashkv", "{}"), ("/readyz", ""), ("/livez", ""),
     ];
 
+    private static readonly string[] Counters = ["etcd_mvcc_range_total", "etcd_mvcc_txn_total", "etcd_mvcc_put_total", "etcd_mvcc_delete_total", "grpc_server_started_total"];
+
+    private static readonly (string Path, string Body)[] CountedActs =
+    [
+        ("/v3/kv/range", """{"key":"YQ=="}"""),
+        ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}]}"""),
+        ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}],"failure":[{"request_range":{"key":"Yg=="}}]}"""),
+        ("/v3/kv/txn", """{"success":[{"request_range":{"key":"Yg=="}},{"request_delete_range":{"key":"Yg=="}}]}"""),
+        ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_range":{"key":"YQ=="}}]}"""),
+        ("/v3/lock/unlock", """{"key":"Yw=="}"""),
+    ];
+
     [Fact]
     public async Task Families_OfEtcd_AreHere_WithKindsLabelsAndBuckets()
     {
@@ -40,6 +52,24 @@ public sealed partial class MetricsContractTests
         }
 
         wrong.Should().BeEmpty();
+        foreach (var (path, body) in CountedActs)
+            (await CountAsync(ours, path, body)).Should().Equal(await CountAsync(etcd, path, body), "etcd counts {0} so", body);
+    }
+
+    /// <summary>How much a request adds to each of <see cref="Counters"/>.</summary>
+    private static async Task<Dictionary<string, double>> CountAsync(ServerProcess server, string path, string body)
+    {
+        using var http = new HttpClient();
+        var metrics = new Uri($"http://{server.Endpoint}/metrics");
+        var before = await http.GetStringAsync(metrics);
+        using var content = new StringContent(body);
+        using var answer = await http.PostAsync(new Uri($"http://{server.Endpoint}{path}"), content);
+        answer.EnsureSuccessStatusCode();
+        var after = await http.GetStringAsync(metrics);
+        return Counters.ToDictionary(name => name, name => Sum(after, name) - Sum(before, name));
+
+        static double Sum(string page, string name) => page.Split('\n').Where(line => line.StartsWith(name, StringComparison.Ordinal))
+            .Sum(line => double.Parse(line.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture));
     }
 
     private static async Task<Dictionary<string, Family>> FamiliesAsync(ServerProcess server)

@@ -30,6 +30,26 @@ public sealed class SnapshotTests
         late.Get("z").Should().Be("9");
     }
 
+    [Fact]
+    public void Counters_GoOnAfterIt()
+    {
+        var cluster = TestCluster.Found(3, seed: 1, ShortLog);
+        var leader = cluster.Leader();
+        var late = cluster.Members.First(member => member != leader);
+        for (var i = 0; i < 30; i++)
+            cluster.AwaitOk(late, late.Put("k", "before"));
+        var before = late.Node!.Applied.Counts.Writes.Puts;
+        cluster.Isolate(late);
+        for (var i = 0; i < 60; i++)
+            cluster.AwaitOk(leader, leader.Put("k" + i, new string('v', i)));
+        cluster.Run(TimeSpan.FromSeconds(5));
+        cluster.Network.Heal();
+        cluster.UntilConverged();
+        late.Traced.Should().Contain(traced => traced.Kind == TraceKind.SnapshotInstalled);
+        cluster.AwaitOk(late, late.Put("k", "after"));
+        (before, late.Node.Applied.Counts.Writes.Puts).Should().Be((30, 31));
+    }
+
     /// <summary>Lost, doubled and damaged chunks: the window goes back, nothing wrong is adopted.</summary>
     [Fact]
     public void FaultyNetwork_DelaysItOnly()

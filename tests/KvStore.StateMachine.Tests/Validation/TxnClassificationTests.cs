@@ -35,7 +35,7 @@ public sealed class TxnClassificationTests
                 continue;
             using var view = machine.Keys.OpenView();
             var body = new ByteWriter();
-            var error = ReadOnlyTxn.Evaluate(view, txn, body, int.MaxValue);
+            var error = ReadOnlyTxn.Evaluate(view, txn, body, int.MaxValue, out _);
             var reply = machine.Txn(request);
             error.Should().Be(reply.Error);
             if (error is null)

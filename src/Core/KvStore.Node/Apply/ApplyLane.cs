@@ -326,9 +326,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
             _replies.Complete(waiting.Request, waiting);
         _physicalCompactions.Clear();
         _defragmentations.Clear();
-        _store.Announce(_applier);
-        _store.Current = now;
-        _store.Publish(_applier);
+        _store.Replace(now, _applier);
         _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc)));
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
         _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));

@@ -20,17 +20,15 @@ internal sealed class PublishedStore(OpenStore store)
 
     private volatile AuthTable _auth = AuthTable.Empty;
 
+    private ApplyCounts _countsOfReplacedStores;
+
     public AppliedStatus Applied => _applied;
 
     public AuthTable Auth => _auth;
 
-    public OpenStore Current
-    {
-        get => _current;
-        set => _current = value;
-    }
+    public OpenStore Current => _current;
 
-    public bool IsInForce(AuthTable table)
+    public bool IsCurrent(AuthTable table)
     {
         var announced = _announced;
         return ReferenceEquals(announced, table) || (!announced.IsEnabled && !table.IsEnabled);
@@ -39,11 +37,20 @@ internal sealed class PublishedStore(OpenStore store)
     /// <summary>Apply lane: call this before readers can open a view of the applier's new state.</summary>
     public void Announce(Applier applier) => _announced = applier.Auth;
 
+    /// <summary>Apply lane: publishes the store of a snapshot. The counters go on, because a counter that falls looks like a restart.</summary>
+    public void Replace(OpenStore next, Applier applier)
+    {
+        _countsOfReplacedStores = _applied.Counts;
+        Announce(applier);
+        _current = next;
+        Publish(applier);
+    }
+
     /// <summary>Apply lane: call this at the start, and after each commit and each step of the sweep.</summary>
     public void Publish(Applier applier)
     {
         var writer = _current.Mvcc.Writer;
-        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes) { Counts = applier.Counts };
+        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
         _announced = applier.Auth;
         _auth = applier.Auth;
     }

@@ -153,8 +153,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case ConsensusEvent.StoreFlushed flushed:
                 OnStoreFlushed(flushed.Index);
                 break;
-            case ConsensusEvent.ToldRemoved told:
-                OnToldRemoved(told.By);
+            case ConsensusEvent.RemovalReported report:
+                OnRemovalReported(report.By);
                 break;
             default:
                 Check.Broken("every event of the Consensus lane has a handler");
@@ -396,7 +396,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _admission.Close(EtcdErrors.Stopped);
     }
 
-    private void OnToldRemoved(MemberId by)
+    private void OnRemovalReported(MemberId by)
     {
         // Accept this only from a known member. An unknown sender cannot remove this member.
         if (_peers.Members.Find(by) is null)

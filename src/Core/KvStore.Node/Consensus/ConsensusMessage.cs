@@ -93,7 +93,7 @@ internal abstract record ConsensusEvent
     public sealed record StoreFlushed(LogIndex Index) : ConsensusEvent;
 
     /// <summary>A peer reports that this member was removed.</summary>
-    public sealed record ToldRemoved(MemberId By) : ConsensusEvent;
+    public sealed record RemovalReported(MemberId By) : ConsensusEvent;
 }
 
 /// <summary>A message from a peer, decoded and checked on the transport's thread. It is a class, so that the lane's queue does not copy it.</summary>

@@ -30,6 +30,12 @@ internal sealed class TxnApplier
         _bodyBytesMax = bodyBytesMax;
     }
 
+    /// <summary>The comparisons and ranges of all applied transactions.</summary>
+    public long Reads { get; private set; }
+
+    /// <summary>The applied transactions with more than one operation. As in etcd, comparisons do not count here.</summary>
+    public long Compound { get; private set; }
+
     /// <summary>
     /// <paramref name="body"/> is null if no call waits for the response. Ranges are then only checked, because they can refuse the
     /// transaction, but not read.
@@ -53,6 +59,8 @@ internal sealed class TxnApplier
         _writer.BeginTxn();
         RunBranch(txn, body);
         _writer.EndTxn();
+        Reads += _path.Compares + _path.Ranges;
+        Compound += _path.Ranges + _path.Writes > 1 ? 1 : 0;
         return _tooLarge ? EtcdErrors.ResponseTooLarge : null;
     }
 

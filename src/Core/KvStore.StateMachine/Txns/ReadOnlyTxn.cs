@@ -7,11 +7,16 @@ namespace KvStore.StateMachine;
 /// <summary>Answers a transaction with only ranges (<see cref="TxnClassification.IsReadOnly"/>) from a view, without the log.</summary>
 public static class ReadOnlyTxn
 {
-    /// <summary>Appends the body of the <c>TxnResponse</c>. After an error, ignore everything that was appended.</summary>
-    public static EtcdError? Evaluate(MvccReader reader, in TxnFields txn, ByteWriter body, int bytesMax)
+    /// <summary>
+    /// Appends the body of the <c>TxnResponse</c>. After an error, ignore everything that was appended. <paramref name="reads"/> is the number
+    /// of comparisons and ranges.
+    /// </summary>
+    public static EtcdError? Evaluate(MvccReader reader, in TxnFields txn, ByteWriter body, int bytesMax, out int reads)
     {
         var path = new TxnPath();
-        if (!path.TryChoose(reader, txn))
+        var isChosen = path.TryChoose(reader, txn);
+        reads = path.Compares + path.Ranges;
+        if (!isChosen)
             return EtcdErrors.MalformedRequest;
         if (CheckRanges(reader, txn.Branch(path[0])) is { } refused)
             return refused;

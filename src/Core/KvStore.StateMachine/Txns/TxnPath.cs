@@ -14,10 +14,20 @@ internal sealed class TxnPath
 
     public bool this[int place] => _branches[place];
 
+    /// <summary>The comparisons that were evaluated. Each reads the key space.</summary>
+    public int Compares { get; private set; }
+
+    /// <summary>The ranges in the chosen branches.</summary>
+    public int Ranges { get; private set; }
+
+    /// <summary>The puts and deletes in the chosen branches.</summary>
+    public int Writes { get; private set; }
+
     /// <summary>False if a message in a chosen branch is invalid, or if there are too many levels.</summary>
     public bool TryChoose(MvccReader reader, in TxnFields txn)
     {
         _branches.Clear();
+        (Compares, Ranges, Writes) = (0, 0, 0);
         return TryChoose(reader, txn, 0);
     }
 
@@ -30,9 +40,11 @@ internal sealed class TxnPath
         {
             if (!OpFields.TryRead(encoded, out var op))
                 return false;
-            if (op.Kind != OpKind.Txn)
-                continue;
-            if (!TxnFields.TryRead(op.Request, out var nested) || !TryChoose(reader, nested, depth + 1))
+            if (op.Kind == OpKind.Range)
+                Ranges++;
+            else if (op.Kind != OpKind.Txn)
+                Writes++;
+            else if (!TxnFields.TryRead(op.Request, out var nested) || !TryChoose(reader, nested, depth + 1))
                 return false;
         }
 
@@ -46,8 +58,10 @@ internal sealed class TxnPath
         {
             if (!CompareFields.TryRead(encoded, out var compare))
                 return false;
-            if (succeeded && !CompareEvaluator.Holds(reader, compare, _scratch))
-                succeeded = false;
+            if (!succeeded)
+                continue;
+            Compares++;
+            succeeded = CompareEvaluator.Holds(reader, compare, _scratch);
         }
 
         return true;

@@ -89,11 +89,12 @@ public sealed class MemberMetrics
 
     private void WriteStore(PrometheusText text)
     {
-        var writes = _node.Applied.Counts.Writes;
+        var counts = _node.Applied.Counts;
+        var writes = counts.Writes;
         text.Only("etcd_mvcc_put_total", writes.Puts);
         text.Only("etcd_mvcc_delete_total", writes.DeleteRanges);
-        text.Only("etcd_mvcc_txn_total", writes.Txns);
-        text.Only("etcd_mvcc_range_total", Handled("/etcdserverpb.KV/Range") + Handled("/etcdserverpb.KV/RangeStream"));
+        text.Only("etcd_mvcc_txn_total", counts.Txns + _measures.ReadTxns);
+        text.Only("etcd_mvcc_range_total", counts.Reads + _measures.Reads);
         text.Only("etcd_debugging_mvcc_total_put_size_in_bytes", writes.PutBytes);
         text.Only("etcd_mvcc_db_total_size_in_bytes", _node.Applied.DatabaseBytes);
         text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", _node.Applied.DatabaseBytes);

@@ -10,6 +10,14 @@ internal sealed class ServiceMeasures
 
     private readonly ConcurrentDictionary<string, long> _promotionFailures = new(StringComparer.Ordinal);
     private long _defragmenting;
+    private long _reads;
+    private long _readTxns;
+
+    /// <summary>Ranges and comparisons that were answered without the log.</summary>
+    public long Reads => Interlocked.Read(ref _reads);
+
+    /// <summary>Read-only transactions with more than one range or comparison.</summary>
+    public long ReadTxns => Interlocked.Read(ref _readTxns);
 
     public Histogram Hash { get; } = new("etcd_mvcc_hash_duration_seconds", Histogram.Exponential(0.01, 2, 15));
 
@@ -28,6 +36,14 @@ internal sealed class ServiceMeasures
     public Histogram SendProgress { get; } = new("etcd_debugging_server_watch_send_loop_progress_duration_seconds", _sendSeconds);
 
     private Histogram Defragment { get; } = new("etcd_disk_backend_defrag_duration_seconds", Histogram.Exponential(0.1, 2, 13));
+
+    /// <summary>Counts the ranges and comparisons of one request.</summary>
+    public void OnRead(int reads)
+    {
+        Interlocked.Add(ref _reads, reads);
+        if (reads > 1)
+            Interlocked.Increment(ref _readTxns);
+    }
 
     public void BeginDefragment() => Interlocked.Increment(ref _defragmenting);
 

@@ -19,18 +19,18 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
     }
 
     /// <summary>Whether the auth state of the authorization is still current, so that the data can be returned.</summary>
-    public bool IsInForce(in ReadAuthorization authorization) => node.IsInForce(authorization.Table);
+    public bool IsCurrent(in ReadAuthorization authorization) => node.IsCurrent(authorization.Table);
 
     /// <summary>
     /// Whether users or roles changed during an authorized read. As in etcd, the caller must then repeat it. If authentication was only now
     /// enabled, nothing had been authorized yet, so the result is false and the read is authorized now.
     /// </summary>
-    public bool IsOutdated(in ReadAuthorization authorization) => authorization.Table.IsEnabled && !IsInForce(authorization);
+    public bool IsOutdated(in ReadAuthorization authorization) => authorization.Table.IsEnabled && !IsCurrent(authorization);
 
     /// <summary>For a read that returns several parts: null if the latest part may be returned, too.</summary>
     public async ValueTask<EtcdError?> StillPermitsAsync(GrpcCall call, ReadAuthorization authorization, ReadKind kind, ReadOnlyMemory<byte> request)
     {
-        if (IsInForce(authorization))
+        if (IsCurrent(authorization))
             return null;
         return IsOutdated(authorization) ? EtcdErrors.AuthOldRevision : (await PermitAsync(call, kind, request).ConfigureAwait(false)).Error;
     }

@@ -1,6 +1,5 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
-using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -10,7 +9,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>The KV service. Writes go into the log with the bytes that the client sent. Answers use the bytes that the state machine wrote.</summary>
-internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota, ResponseHeaders headers, ApiOptions options)
+internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
 {
     private readonly ByteWriterPool _bodies = new();
     private readonly ReadAuthorizer _reads = new(node, calls.Identity);
@@ -29,10 +28,10 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             .Build();
     }
 
-    private async Task<EncodedAnswer> Range(EncodedRequest request, ServerCallContext context)
+    private Task<EncodedAnswer> Range(EncodedRequest request, ServerCallContext context)
     {
         var refused = CheckRange(request.Bytes.Span, out var isSerializable);
-        return refused is null ? await ReadAsync(ReadKind.Range, request.Bytes, isSerializable, context).ConfigureAwait(false) : context.Refuse(refused);
+        return refused is null ? ReadAsync(ReadKind.Range, request.Bytes, isSerializable, context) : Refuse(context, refused);
     }
 
     private async Task RangeStream(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
@@ -40,9 +39,10 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         var call = GrpcCall.Of(context);
         CheckRangeStream(request.Bytes.Span, out var stream, out var isSerializable).ThrowIfRefused();
         if (!isSerializable)
-            (await ConfirmReadAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+            (await ConfirmReadAsync(call).ConfigureAwait(false)).OrThrow();
         var authorization = await _reads.PermitAsync(call, ReadKind.Range, request.Bytes).ConfigureAwait(false);
         (authorization.Error ?? await HoldChunksAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        measures.OnRead(1);
         await WriteStreamAsync(call, authorization, request.Bytes, stream!, responses).ConfigureAwait(false);
     }
 
@@ -86,34 +86,28 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         _bodies.Return(sent);
     }
 
-    private async Task<EncodedAnswer> Put(EncodedRequest request, ServerCallContext context)
+    private Task<EncodedAnswer> Put(EncodedRequest request, ServerCallContext context)
     {
         if (!PutFields.TryRead(request.Bytes.Span, out var put))
-            return context.Refuse(EtcdErrors.MalformedRequest);
+            return Refuse(context, EtcdErrors.MalformedRequest);
         var refused = RequestValidator.Check(put) ?? quota.Check(Quota.CostOf(put));
-        return refused is null
-            ? await ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context).ConfigureAwait(false)
-            : context.Refuse(refused);
+        return refused is null ? ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context) : Refuse(context, refused);
     }
 
-    private async Task<EncodedAnswer> DeleteRange(EncodedRequest request, ServerCallContext context)
+    private Task<EncodedAnswer> DeleteRange(EncodedRequest request, ServerCallContext context)
     {
         if (!DeleteRangeFields.TryRead(request.Bytes.Span, out var delete))
-            return context.Refuse(EtcdErrors.MalformedRequest);
-        return RequestValidator.Check(delete) is { } refused
-            ? context.Refuse(refused)
-            : await ProposeAsync(CommandKind.DeleteRange, request.Bytes, AnswerSize.HasPairs(delete), context).ConfigureAwait(false);
+            return Refuse(context, EtcdErrors.MalformedRequest);
+        var refused = RequestValidator.Check(delete);
+        return refused is null ? ProposeAsync(CommandKind.DeleteRange, request.Bytes, AnswerSize.HasPairs(delete), context) : Refuse(context, refused);
     }
 
     /// <summary>A read-only transaction does not go through the log.</summary>
-    private async Task<EncodedAnswer> Txn(EncodedRequest request, ServerCallContext context)
+    private Task<EncodedAnswer> Txn(EncodedRequest request, ServerCallContext context)
     {
-        var refused = CheckTxn(request.Bytes.Span, out var isRead, out var isSerializable, out var answersPairs);
-        if (refused is not null)
-            return context.Refuse(refused);
-        return isRead
-            ? await ReadAsync(ReadKind.Txn, request.Bytes, isSerializable, context).ConfigureAwait(false)
-            : await ProposeAsync(CommandKind.Txn, request.Bytes, answersPairs, context).ConfigureAwait(false);
+        if (CheckTxn(request.Bytes.Span, out var isRead, out var isSerializable, out var answersPairs) is { } refused)
+            return Refuse(context, refused);
+        return isRead ? ReadAsync(ReadKind.Txn, request.Bytes, isSerializable, context) : ProposeAsync(CommandKind.Txn, request.Bytes, answersPairs, context);
     }
 
     private async Task<EncodedAnswer> Compact(EncodedRequest request, ServerCallContext context)
@@ -124,7 +118,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             : context.Refuse(refused);
     }
 
-    private async ValueTask<EncodedAnswer> ProposeAsync(CommandKind kind, ReadOnlyMemory<byte> request, bool answersPairs, ServerCallContext context)
+    private async Task<EncodedAnswer> ProposeAsync(CommandKind kind, ReadOnlyMemory<byte> request, bool answersPairs, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
@@ -133,10 +127,10 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return reply.Error is { } refused ? context.Refuse(refused) : headers.Answer(reply.Revision, reply.Body);
     }
 
-    private async ValueTask<EncodedAnswer> ReadAsync(ReadKind kind, ReadOnlyMemory<byte> request, bool isSerializable, ServerCallContext context)
+    private async Task<EncodedAnswer> ReadAsync(ReadKind kind, ReadOnlyMemory<byte> request, bool isSerializable, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        if (!isSerializable && await ConfirmReadAsync(call).ConfigureAwait(false) is { } unconfirmed)
+        if (!isSerializable && await ConfirmReadAsync(call).ConfigureAwait(false) is { Error: { } unconfirmed })
             return context.Refuse(unconfirmed);
         var body = _bodies.Rent();
         EtcdError? error;
@@ -148,7 +142,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             (error, revision) = authorization.Error is null ? Evaluate(kind, request, body) : (authorization.Error, Revision.Zero);
             if (_reads.IsOutdated(authorization))
                 error ??= EtcdErrors.AuthOldRevision;
-            if (error is null && !_reads.IsInForce(authorization))
+            if (error is null && !_reads.IsCurrent(authorization))
                 continue;
             if (error is not null || call.CanHoldAnswer(body.WrittenCount))
                 break;
@@ -172,18 +166,16 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     private (EtcdError? Error, Revision Revision) Evaluate(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
     {
         using var view = node.OpenView();
-        return (kind == ReadKind.Range ? EvaluateRange(view, request, body) : EvaluateTxn(view, request, body), view.Current);
+        var reads = 1;
+        var error = kind switch
+        {
+            ReadKind.Range when RangeFields.TryRead(request.Span, out var range) => RangeEvaluator.Evaluate(view, range, body, options.ResponseBytesMax),
+            ReadKind.Txn when TxnFields.TryRead(request.Span, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, options.ResponseBytesMax, out reads),
+            _ => EtcdErrors.MalformedRequest,
+        };
+        measures.OnRead(reads);
+        return (error, view.Current);
     }
-
-    private EtcdError? EvaluateRange(MvccView view, ReadOnlyMemory<byte> request, ByteWriter body) =>
-        RangeFields.TryRead(request.Span, out var range)
-            ? RangeEvaluator.Evaluate(view, range, body, options.ResponseBytesMax)
-            : EtcdErrors.MalformedRequest;
-
-    private EtcdError? EvaluateTxn(MvccView view, ReadOnlyMemory<byte> request, ByteWriter body) =>
-        TxnFields.TryRead(request.Span, out var txn)
-            ? ReadOnlyTxn.Evaluate(view, txn, body, options.ResponseBytesMax)
-            : EtcdErrors.MalformedRequest;
 
     private EtcdError? NextChunk(RangeStream stream, ByteWriter chunk)
     {
@@ -237,11 +229,9 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return isRead ? null : quota.Check(Quota.CostOf(txn));
     }
 
-    private async ValueTask<EtcdError?> ConfirmReadAsync(GrpcCall call)
-    {
-        // A learner has no vote, so it answers only serializable reads, from its own data.
-        if (node.Status.IsLearner)
-            return EtcdErrors.NotSupportedForLearner;
-        return (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).Error;
-    }
+    /// <summary>A learner has no vote, so it answers only serializable reads, from its own data.</summary>
+    private ValueTask<Reply> ConfirmReadAsync(GrpcCall call) =>
+        node.Status.IsLearner ? new(new Reply { Error = EtcdErrors.NotSupportedForLearner }) : calls.AskAsync(call, NodeRequest.ReadIndex);
+
+    private static Task<EncodedAnswer> Refuse(ServerCallContext context, EtcdError error) => Task.FromResult(context.Refuse(error));
 }
