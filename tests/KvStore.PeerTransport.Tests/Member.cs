@@ -37,7 +37,7 @@ internal sealed class Member : IAsyncDisposable
             ReconnectMax = TimeSpan.FromMilliseconds(50),
         };
         var network = new PeerNetwork(change?.Invoke(options) ?? options, events);
-        var host = await GrpcHost.StartAsync(network.Register, network.RoomOptions(new GrpcMiddlewareOptions()), tls: tls, port: port, rest: http => network.ReceiveAsync(http, CancellationToken.None));
+        var host = await GrpcHost.StartAsync(network.Register, network.MiddlewareOptions(new GrpcMiddlewareOptions()), tls: tls, port: port, rest: http => network.ReceiveAsync(http, CancellationToken.None));
         return new Member(network, host);
     }
 

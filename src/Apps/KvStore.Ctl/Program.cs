@@ -19,6 +19,7 @@ internal static class Program
             Output = output,
             Errors = errors,
             HasTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Errors) : !Console.IsErrorRedirected,
+            PrintsToTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Output) : !Console.IsOutputRedirected,
             Variables = GivenBytes.Variables(),
             AskPassword = prompt => PasswordPrompt.Ask(prompt, errors, input),
             EndWithReader = () => OutputDescriptor.Attend(interruption.OnReaderGone),
@@ -146,7 +147,7 @@ internal static class Program
     {
         try
         {
-Usage.Write(CommandTree.Root, command, output);
+            Usage.Write(CommandTree.Root, command, output);
         }
         catch (IOException)
         {

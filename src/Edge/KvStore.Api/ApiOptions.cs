@@ -12,6 +12,9 @@ public sealed record ApiOptions
     /// </summary>
     public string EtcdVersion { get; init; } = "3.7.1";
 
+    /// <summary>The version of the program that runs the member, for /version. Null: not shown.</summary>
+    public string? Release { get; init; }
+
     /// <summary>The level of the stored data, as etcd 3.6 and later name it.</summary>
     public string StorageVersion { get; init; } = SnapshotImage.StorageVersion;
 

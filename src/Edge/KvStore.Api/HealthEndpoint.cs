@@ -117,10 +117,12 @@ public sealed class VersionEndpoint
             cluster = "not_decided";
         else if (cluster.Count(c => c == '.') == 1)
             cluster += ".0";
+        // Clients parse etcd's fields as plain numbers, so the release has a field of its own.
+        var release = _options.Release is null ? "" : $",\"kvstore\":\"{_options.Release}\"";
         return new HttpAnswer(
             200,
             "application/json",
-            $$"""{"etcdserver":"{{_options.EtcdVersion}}","etcdcluster":"{{cluster}}","storage":"{{_options.StorageVersion}}"}""");
+            $$"""{"etcdserver":"{{_options.EtcdVersion}}","etcdcluster":"{{cluster}}","storage":"{{_options.StorageVersion}}"{{release}}}""");
     }
 }
 

@@ -74,7 +74,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     public Task ReceiveAsync(HttpContext http, CancellationToken stopping) => _receiver.ReceiveAsync(http, stopping);
 
     /// <summary>Options for the middleware that answers calls of other members.</summary>
-    public GrpcMiddlewareOptions RoomOptions(GrpcMiddlewareOptions options) => options with { ReceiveBytesMax = Options.CallBytesMax, Time = Options.Time };
+    public GrpcMiddlewareOptions MiddlewareOptions(GrpcMiddlewareOptions options) => options with { ReceiveBytesMax = Options.CallBytesMax, Time = Options.Time };
 
     /// <summary>
     /// Answers calls with that name. If open to strangers, it also accepts callers that are not members yet and do not know the cluster ID

@@ -14,6 +14,9 @@ internal sealed record CtlEnvironment
     /// <summary>Whether standard error is a terminal. Progress is shown only there.</summary>
     public required bool HasTerminal { get; init; }
 
+    /// <summary>Whether standard output is a terminal, so that a person reads it and not a script.</summary>
+    public bool PrintsToTerminal { get; init; }
+
     /// <summary>The environment variables, in GoText form.</summary>
     public required IReadOnlyDictionary<string, string> Variables { get; init; }
 

@@ -22,7 +22,7 @@ internal static class EndpointCommands
             },
             new CtlCommand("status", "Prints out the status of endpoints specified in `--endpoints` flag")
             {
-                Flags = () => [MemberEndpoints.Cluster],
+                Flags = () => [MemberEndpoints.Cluster, Flag.Boolean("--release", "also show which release of KvStore each endpoint runs")],
                 Run = StatusAsync,
             },
         },
@@ -34,7 +34,9 @@ internal static class EndpointCommands
         var failure = await EachAsync(call, "status", async endpoint =>
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            found.Add(new EndpointStatus(endpoint, await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false)));
+            var status = await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false);
+            var release = MemberRelease.IsWanted(call) ? await MemberRelease.ReadAsync(call, endpoint).ConfigureAwait(false) : null;
+            found.Add(new EndpointStatus(endpoint, status, release));
         }).ConfigureAwait(false);
         call.Printer.EndpointStatus(found);
         if (failure is not null)

@@ -67,13 +67,18 @@ internal static class VersionCommand
     /// <summary>The API version of etcd 3.7.</summary>
     private const string ApiVersion = "3.7";
 
+    /// <summary>The version of etcd's tools whose behaviour kvctl has. Scripts for those tools choose their flags by it.</summary>
+    private const string EtcdVersion = "3.7.1";
+
     public static Command Definition { get; } = new CtlCommand("version", "Prints the version of kvctl")
     {
         NeedsCluster = false,
         Run = call =>
         {
-            var version = typeof(VersionCommand).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
-            call.Output.Write($"{ProgramName.Current} version: {version.Split('+')[0]}\nAPI version: {ApiVersion}\n");
+            var version = ProgramName.Current == ProgramName.Own
+                ? typeof(VersionCommand).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion
+                : EtcdVersion;
+            call.Output.Write($"{ProgramName.Current} version: {version}\nAPI version: {ApiVersion}\n");
             return Task.CompletedTask;
         },
     };

@@ -127,7 +127,7 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
 
     public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints)
     {
-        foreach (var (endpoint, status) in endpoints)
+        foreach (var (endpoint, status, release) in endpoints)
         {
             Header(status.Header);
             Quoted("Version", GoText.Of(status.Version));
@@ -144,6 +144,8 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
             Quoted("Endpoint", endpoint);
             Quoted("DowngradeTargetVersion", GoText.Of(status.DowngradeInfo?.TargetVersion ?? ""));
             Field("DowngradeEnabled", Rows.Bool(status.DowngradeInfo?.Enabled ?? false));
+            if (release is not null)
+                Quoted("Release", release);
             Line("");
         }
     }

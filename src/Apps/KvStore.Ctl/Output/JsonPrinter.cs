@@ -73,7 +73,12 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         });
 
     public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) =>
-        List(endpoints, (json, endpoint) => Pair(json, endpoint.Endpoint, "Status", endpoint.Status));
+        List(endpoints, (json, endpoint) =>
+        {
+            Pair(json, endpoint.Endpoint, "Status", endpoint.Status);
+            if (endpoint.Release is { } release)
+                GoJson.AppendText(GoJson.AppendName(json.Append(','), "Release"), release);
+        });
 
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) =>
         List(endpoints, (json, endpoint) => Pair(json, endpoint.Endpoint, "HashKV", endpoint.Hash));

@@ -78,7 +78,8 @@ internal abstract class Printer(TextWriter output)
 /// <summary>The health of one endpoint. An empty error means healthy.</summary>
 internal sealed record EndpointHealth(string Endpoint, bool IsHealthy, TimeSpan Took, string Error);
 
-internal sealed record EndpointStatus(string Endpoint, StatusResponse Status);
+/// <summary>The status of one endpoint. The release is null if it is not to be shown.</summary>
+internal sealed record EndpointStatus(string Endpoint, StatusResponse Status, string? Release);
 
 internal sealed record EndpointHash(string Endpoint, HashKVResponse Hash);
 

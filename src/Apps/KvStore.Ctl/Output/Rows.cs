@@ -46,7 +46,7 @@ internal static class Rows
     public static string[] Of(EndpointStatus endpoint)
     {
         var status = endpoint.Status;
-        return
+        string[] row =
         [
             endpoint.Endpoint,
             Hex(status.Header.MemberId),
@@ -66,6 +66,7 @@ internal static class Rows
             GoText.Of(status.DowngradeInfo?.TargetVersion ?? ""),
             Bool(status.DowngradeInfo?.Enabled ?? false),
         ];
+        return endpoint.Release is { } release ? [.. row, release] : row;
     }
 
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);

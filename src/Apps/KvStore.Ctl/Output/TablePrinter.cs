@@ -12,7 +12,8 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
 
     public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors) => Table(Rows.HealthHeads, endpoints.Select(Rows.Of));
 
-    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) => Table(Rows.StatusHeads, endpoints.Select(Rows.Of));
+    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) =>
+        Table(endpoints is [{ Release: not null }, ..] ? [.. Rows.StatusHeads, "release"] : Rows.StatusHeads, endpoints.Select(Rows.Of));
 
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) => Table(Rows.HashHeads, endpoints.Select(Rows.Of));
 

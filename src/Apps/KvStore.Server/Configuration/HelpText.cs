@@ -1,3 +1,5 @@
+using System.Reflection;
+
 namespace KvStore.Server;
 
 /// <summary>The output of --help and --version. Test tools parse both.</summary>
@@ -5,6 +7,9 @@ internal static class HelpText
 {
     /// <summary>The level of etcd's API that this server speaks. Clients parse it as a semantic version to decide which features to use.</summary>
     public const string ApiVersion = "3.7.1";
+
+    /// <summary>KvStore's own version. It tells an operator whether an upgrade has happened.</summary>
+    public static string Release { get; } = typeof(HelpText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
 
     public static void WriteHelp(TextWriter output)
     {
@@ -50,7 +55,7 @@ internal static class HelpText
         output.WriteLine("Git SHA: Not provided");
         output.WriteLine($"Go Version: none (.NET {Environment.Version})");
         output.WriteLine($"Go OS/Arch: {OperatingSystemName()}/{ArchitectureName()}");
-        output.WriteLine($"KvStore Version: {typeof(HelpText).Assembly.GetName().Version?.ToString(3)}");
+        output.WriteLine($"KvStore Version: {Release}");
     }
 
     private static string OperatingSystemName() =>

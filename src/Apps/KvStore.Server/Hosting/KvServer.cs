@@ -66,6 +66,7 @@ internal sealed class KvServer : IAsyncDisposable
         {
             Time = TimeProvider.System,
             EtcdVersion = HelpText.ApiVersion,
+            Release = HelpText.Release,
             RequestBytesMax = options.RequestBytesMax,
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
@@ -220,10 +221,10 @@ internal sealed class KvServer : IAsyncDisposable
     {
         var table = new GrpcServiceTable();
         network.Register(table);
-        var room = network.RoomOptions(new GrpcMiddlewareOptions { Stopping = _stopping.Token, OnUnhandledException = LogUnhandled });
+        var middleware = network.MiddlewareOptions(new GrpcMiddlewareOptions { Stopping = _stopping.Token, OnUnhandledException = LogUnhandled });
         _peerListener = await Listeners.StartAsync(
             _sockets, _options.ListenPeer, PeerUrls, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(_options, _options.PeerTls, "peer", _logger), _logger,
-            pipeline => pipeline.UseGrpc(table, room).Run(http => network.ReceiveAsync(http, _stopping.Token)), _descriptors.Peers, isForPeers: true).ConfigureAwait(false);
+            pipeline => pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, _stopping.Token)), _descriptors.Peers, isForPeers: true).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -21,6 +21,7 @@ internal static class MemberProcess
         // This must be done before anything large is allocated.
         BoundHeap(options.Memory);
         using var logger = LogSetup.Create(options);
+        logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
         if (options.ConfigFilePath is { } path)
             logger.Info("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", ("path", path));
         foreach (var warning in options.Warnings)

@@ -99,6 +99,8 @@ internal sealed class MetricsExposition(ServerOptions options)
         text.Only("etcd_server_quota_backend_bytes", options.QuotaBytes);
         text.Only("etcd_server_version", 1, $"server_version=\"{HelpText.ApiVersion}\"");
         text.Only("etcd_server_go_version", 1, PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription));
+        text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
         ProcessFacts.WriteTo(text);
+        RuntimeMetrics.WriteTo(text);
     }
 }

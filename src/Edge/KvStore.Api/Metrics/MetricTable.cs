@@ -131,6 +131,19 @@ public static class MetricTable
         new("process_start_time_seconds", Gauge, "Unix time at which the process started."),
         new("process_open_fds", Gauge, "Open file descriptors."),
         new("process_max_fds", Gauge, "Maximum number of open file descriptors."),
+
+        new("dotnet_gc_collections_total", Counter, "Garbage collections, by the oldest generation that they collected."),
+        new("dotnet_gc_pause_time_seconds_total", Counter, "Time for which the garbage collector has paused the process."),
+        new("dotnet_gc_heap_allocated_bytes_total", Counter, "Bytes allocated on the heap."),
+        new("dotnet_gc_heap_size_bytes", Gauge, "Bytes of all objects on the heap, including garbage that is not collected yet."),
+        new("dotnet_gc_heap_limit_bytes", Gauge, "Maximum size of the heap."),
+        new("dotnet_gc_last_collection_memory_committed_size_bytes", Gauge, "Memory that the heap held after the last garbage collection."),
+        new("dotnet_thread_pool_threads", Gauge, "Threads in the thread pool."),
+        new("dotnet_thread_pool_queue_length", Gauge, "Work items that wait for a thread of the pool."),
+        new("dotnet_thread_pool_work_items_total", Counter, "Work items that the thread pool has finished."),
+        new("dotnet_monitor_lock_contentions_total", Counter, "Times that a thread had to wait for a lock."),
+
+        new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];
