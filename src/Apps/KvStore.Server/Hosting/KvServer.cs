@@ -42,12 +42,14 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly AuthSetup _auth;
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
+    private readonly QuorumLog _quorum;
     private KvNode? _node;
     private PeerNetwork? _network;
     private EtcdServices? _services;
     private SpaceRelease? _space;
     private ThreadPoolGuard? _reserve;
     private TickPump? _ticks;
+    private ITimer? _expiryChecks;
     private WebApplication? _peerListener;
     private ClientListeners? _clientListeners;
     private Task _serving = Task.CompletedTask;
@@ -76,6 +78,7 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
+        _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member) is not null);
     }
 
     public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, CancellationToken stop)
@@ -112,6 +115,8 @@ internal sealed class KvServer : IAsyncDisposable
 
         _sockets.Dispose();
         _ticks?.Dispose();
+        if (_expiryChecks is not null)
+            await _expiryChecks.DisposeAsync().ConfigureAwait(false);
         if (_network is not null)
             await _network.DisposeAsync().ConfigureAwait(false);
         _lanes.Dispose();
@@ -139,7 +144,8 @@ internal sealed class KvServer : IAsyncDisposable
         if (OsFileSystem.PrepareDataDirectory(_options.DataDirectory))
             _logger.Warn("other users could access the data directory; changed its permissions to 0700", ("data-dir", _options.DataDirectory));
         SelfSignedCertificates.Prepare(_options, _logger, TimeProvider.System);
-        TlsSetup.Check(_options, _logger);
+        _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
+        _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System);
         _metrics.Trace = trace;
@@ -273,6 +279,7 @@ internal sealed class KvServer : IAsyncDisposable
         _reserve!.OnTick();
         _calls.Expire();
         _node!.Tick(now);
+        _quorum.OnTick(now, _node.Status);
         if (_wasToldRemoved || _node.Status is { IsRemoved: true } or { Quarantine: not null })
             _noMember.TrySetResult();
     }

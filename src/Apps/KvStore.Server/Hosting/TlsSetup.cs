@@ -57,13 +57,13 @@ internal static class TlsSetup
     /// Reads every file once, so that an invalid one stops the start with an error that names it. Otherwise the member would run, but refuse every
     /// connection.
     /// </summary>
-    public static void Check(ServerOptions options, ILogger logger)
+    /// <returns>The files of certificates and CAs.</returns>
+    public static IReadOnlyList<(string Path, TlsMaterialSource Source)> Check(ServerOptions options, ILogger logger)
     {
-        Check("client", options.ClientTls);
-        Check("peer", options.PeerTls);
-        Check("peer client", options.PeerClientTls);
+        (string, TlsMaterialSource)[] read = [.. ReadFiles("client", options.ClientTls), .. ReadFiles("peer", options.PeerTls), .. ReadFiles("peer client", options.PeerClientTls)];
         foreach (var (role, files) in new[] { ("client", options.ClientTls), ("peer", options.PeerTls) })
             WarnOfRevocationList(new TlsMaterialSource(new Grpc.TlsFiles(null, null, null, OrNull(files.RevocationList))).Current(), role, logger);
+        return read;
     }
 
     /// <summary>As in etcd, the member also starts with an invalid revocation list, and loads it when it is valid.</summary>
@@ -73,18 +73,21 @@ internal static class TlsSetup
             logger.Warn("refusing all certificates until the revocation list can be read", ("endpoint", role), ("error", failure));
     }
 
-    private static void Check(string role, TlsSettings files)
+    private static IEnumerable<(string Path, TlsMaterialSource Source)> ReadFiles(string role, TlsSettings files)
     {
-        var (certificate, key) = files.HasCertificate ? (files.Certificate, files.Key) : (null, null);
-        TryRead($"{role} certificate {certificate} with key {key}", new Grpc.TlsFiles(certificate, key, null, null));
-        TryRead($"{role} CA file {files.TrustedAuthorities}", new Grpc.TlsFiles(null, null, OrNull(files.TrustedAuthorities), null));
+        if (files.HasCertificate)
+            yield return (files.Certificate, Read($"{role} certificate {files.Certificate} with key {files.Key}", new Grpc.TlsFiles(files.Certificate, files.Key, null, null)));
+        if (OrNull(files.TrustedAuthorities) is { } authorities)
+            yield return (authorities, Read($"{role} CA file {authorities}", new Grpc.TlsFiles(null, null, authorities, null)));
     }
 
-    private static void TryRead(string what, Grpc.TlsFiles files)
+    private static TlsMaterialSource Read(string what, Grpc.TlsFiles files)
     {
         try
         {
-            new TlsMaterialSource(files).Current();
+            var source = new TlsMaterialSource(files);
+            source.Current();
+            return source;
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
         {

@@ -47,6 +47,9 @@ internal sealed class MetricsExposition(ServerOptions options)
     /// <summary>Set before the node starts.</summary>
     public TraceMetrics? Trace { get; set; }
 
+    /// <summary>Set when the certificate files have been read.</summary>
+    public CertificateExpiry? Certificates { get; set; }
+
     /// <summary>Set when the peer transport exists.</summary>
     public PeerNetwork? Network { get; set; }
 
@@ -91,6 +94,7 @@ internal sealed class MetricsExposition(ServerOptions options)
         foreach (var name in new[] { "etcd_debugging_store_expires_total", "etcd_debugging_store_watch_requests_total", "etcd_debugging_store_watchers" })
             text.Only(name, 0);
         Trace?.WriteTo(text);
+        Certificates?.WriteTo(text);
         Peers.WriteTo(text, status, Network?.Counters ?? []);
         text.Family("etcd_server_feature_enabled");
         foreach (var gate in FeatureGates.All)

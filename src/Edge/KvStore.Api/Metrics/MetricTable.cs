@@ -144,6 +144,7 @@ public static class MetricTable
         new("dotnet_monitor_lock_contentions_total", Counter, "Times that a thread had to wait for a lock."),
 
         new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
+        new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];

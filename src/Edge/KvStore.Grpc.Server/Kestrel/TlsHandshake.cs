@@ -13,6 +13,10 @@ namespace KvStore.Grpc.Server;
 /// Runs the TLS handshake of a connection. Unlike Kestrel's own middleware, it reports why a handshake failed, which operators need
 /// ("rejected connection on client endpoint"). One instance per listener; thread-safe.
 /// </summary>
+/// <remarks>
+/// A refused certificate gets no TLS alert: on Linux, .NET 10 checks it after OpenSSL has finished the handshake, and cannot send an alert
+/// then. This ends with a runtime that has https://github.com/dotnet/runtime/pull/115996.
+/// </remarks>
 internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
 {
     private readonly TlsMaterialSource _source = new(new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile), tls.OnUnreadable, tls.OnReplaced);
@@ -60,6 +64,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         using var limit = new CancellationTokenSource(options.HandshakeTimeout, options.Time);
         try
         {
+            // The first part is Go's text. SslStream would only report an invalid frame.
+            if (await KestrelTls.BeginsWithHandshakeAsync(connection, options).ConfigureAwait(false) is false)
+                return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
             var material = _source.Current();
             await ssl.AuthenticateAsServerAsync(ServerOptions(material, attempt), limit.Token).ConfigureAwait(false);
             return await _rules.RefusalAsync(ssl.RemoteCertificate as X509Certificate2, connection.RemoteEndPoint, limit.Token).ConfigureAwait(false);
@@ -152,12 +159,16 @@ internal static class KestrelTls
         listen.Use(next => connection => takesClearText ? ChooseAsync(connection, handshake, options, next) : handshake.RunAsync(connection, next));
     }
 
+    /// <summary>Null if the connection ended or stayed silent before its first byte.</summary>
+    public static ValueTask<bool?> BeginsWithHandshakeAsync(ConnectionContext connection, GrpcKestrelOptions options) =>
+        KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options);
+
     /// <summary>
     /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that send nothing.
     /// </summary>
     private static async Task ChooseAsync(ConnectionContext connection, TlsHandshake handshake, GrpcKestrelOptions options, ConnectionDelegate next)
     {
-        if (await KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options).ConfigureAwait(false) is true)
+        if (await BeginsWithHandshakeAsync(connection, options).ConfigureAwait(false) is true)
             await handshake.RunAsync(connection, next).ConfigureAwait(false);
         else
             await KestrelPreface.RunAsync(connection, options, next).ConfigureAwait(false);

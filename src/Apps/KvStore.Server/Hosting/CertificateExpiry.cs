@@ -1,0 +1,57 @@
+using System.Security.Cryptography.X509Certificates;
+using KvStore.Api;
+using KvStore.Grpc;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Logs and publishes when the member's certificates and CAs expire. Of each file, the certificate that expires first counts. Changed files are read again, as
+/// for a handshake. Any thread.
+/// </summary>
+internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialSource Source)> files, ILogger logger, TimeProvider time)
+{
+    private const string MetricName = "kvstore_certificate_expiration_timestamp_seconds";
+
+    /// <summary>The alert CertificateExpires has the same limit.</summary>
+    private static readonly TimeSpan WarnBefore = TimeSpan.FromDays(30);
+
+    private static readonly TimeSpan WarnInterval = TimeSpan.FromHours(1);
+
+    /// <summary>Checks the certificates now, and then every hour until the timer is disposed.</summary>
+    public ITimer StartLogging()
+    {
+        Log();
+        return time.CreateTimer(_ => Log(), state: null, WarnInterval, WarnInterval);
+    }
+
+    public void WriteTo(PrometheusText text)
+    {
+        text.Family(MetricName);
+        foreach (var (path, certificate) in FirstToExpire())
+            text.Sample(MetricName, PrometheusText.Label("file", path), EndOf(certificate).ToUnixTimeSeconds());
+    }
+
+    private void Log()
+    {
+        foreach (var (path, certificate) in FirstToExpire())
+        {
+            var left = EndOf(certificate) - time.GetUtcNow();
+            (string, object?)[] fields = [("file", path), ("subject", certificate.Subject), ("not-after", EndOf(certificate))];
+            if (left < TimeSpan.Zero)
+                logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
+            else if (left < WarnBefore)
+                logger.Warn("a certificate expires within 30 days; replace it", fields);
+        }
+    }
+
+    // Several flags may name the same file.
+    private IEnumerable<(string Path, X509Certificate2 Certificate)> FirstToExpire() =>
+        files.GroupBy(static file => file.Path, StringComparer.Ordinal)
+            .Select(static uses => (uses.Key, uses.SelectMany(static use => CertificatesOf(use.Source.Current())).MinBy(EndOf)!));
+
+    private static IEnumerable<X509Certificate2> CertificatesOf(TlsMaterial material) =>
+        material.OwnContext is { } own ? own.IntermediateCertificates.Prepend(own.TargetCertificate) : material.Authorities!;
+
+    private static DateTimeOffset EndOf(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
+}

@@ -1,0 +1,83 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using KvStore.Grpc;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+public sealed class CertificateExpiryTests
+{
+    private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
+
+    [Fact]
+    public void Certificate_IsLoggedFrom30DaysBeforeItsEnd_UntilItIsReplaced()
+    {
+        using var folder = new TestFolder();
+        var file = Write(folder.Combine("own.pem"), Now.AddDays(31));
+        var (lines, time) = (new LoggedLines(), new SteppedTime());
+        using var logger = lines.CreateLogger();
+        using var checks = new CertificateExpiry([(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))], logger, time).StartLogging();
+        lines.Take().Should().BeEmpty();
+        time.FireOnDay(2);
+        lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
+        time.FireOnDay(32);
+        lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
+        File.SetLastWriteTimeUtc(Write(file, Now.AddDays(365)), Now.AddDays(32).UtcDateTime);
+        time.FireOnDay(33);
+        lines.Take().Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Member_LogsAndPublishesItsCertificatesAndCAs()
+    {
+        using var folder = new TestFolder();
+        var (own, authorities) = (Write(folder.Combine("own.pem"), Now.AddDays(-1)), Write(folder.Combine("ca.pem"), Now.AddDays(365), Now.AddDays(10)));
+        using var member = ServerProcess.OneMember(
+            Checkout.Server, folder.Combine("data"), "--cert-file", own, "--key-file", own, "--peer-cert-file", own, "--peer-key-file", own, "--peer-trusted-ca-file", authorities);
+        member.Start();
+        await member.UntilReadyAsync();
+        var lines = member.Process.Errors.Split('\n');
+        lines.Should().ContainSingle(line => line.Contains("has expired", StringComparison.Ordinal)).Which.Should().Contain(own);
+        lines.Should().ContainSingle(line => line.Contains("expires within", StringComparison.Ordinal)).Which.Should().Contain(authorities);
+        using var http = new HttpClient();
+        var page = await MetricsPage.ReadAsync(http, member);
+        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"].Should().Be(Now.AddDays(-1).ToUnixTimeSeconds());
+        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{authorities}\"}}"].Should().Be(Now.AddDays(10).ToUnixTimeSeconds());
+    }
+
+    /// <summary>Writes a key, and a self-signed certificate for each end.</summary>
+    private static string Write(string path, params DateTimeOffset[] ends)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        File.WriteAllLines(path, [key.ExportECPrivateKeyPem()]);
+        foreach (var end in ends)
+        {
+            using var certificate = new CertificateRequest($"CN={Path.GetFileName(path)}", key, HashAlgorithmName.SHA256).CreateSelfSigned(Now.AddDays(-2), end);
+            File.AppendAllLines(path, [certificate.ExportCertificatePem()]);
+        }
+
+        return path;
+    }
+
+    /// <summary>Its one timer fires when the test says so.</summary>
+    private sealed class SteppedTime : TimeProvider
+    {
+        private int _day;
+        private Action? _fire;
+
+        public override DateTimeOffset GetUtcNow() => Now.AddDays(_day);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            period.Should().Be(TimeSpan.FromHours(1));
+            _fire = () => callback(state);
+            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, period);
+        }
+
+        public void FireOnDay(int day)
+        {
+            _day = day;
+            _fire!();
+        }
+    }
+}
