@@ -30,6 +30,9 @@ internal enum ExitCode
     Interrupted = 5,
     Io = 6,
     BadArguments = 128,
+
+    /// <summary>A signal ended the program that `lock` ran. Go reports this as the code -1.</summary>
+    ProgramKilled = 255,
 }
 
 /// <summary>Formats errors as etcd's Go client does: etcd's own texts alone, any other status with its code.</summary>
@@ -42,8 +45,8 @@ internal static class ErrorText
         if (failure.Code == StatusCode.Canceled && !IsEtcds(failure))
             return "context canceled";
         return IsEtcds(failure)
-            ? GoText.Of(failure.Message)
-            : GoText.Of($"rpc error: code = {failure.Code} desc = {failure.Message}");
+            ? GoText.Of(failure.Status.Message)
+            : GoText.Of($"rpc error: code = {failure.Code} desc = {failure.Status.Message}");
     }
 
     /// <summary>
@@ -57,7 +60,7 @@ internal static class ErrorText
         return GoText.Of($"{{\"level\":\"warn\",\"logger\":\"kvctl\",\"msg\":\"the last attempt failed\",\"error\":\"{error}\"}}");
     }
 
-    private static bool IsEtcds(GrpcException failure) => failure.Message.StartsWith("etcdserver: ", StringComparison.Ordinal);
+    private static bool IsEtcds(GrpcException failure) => failure.Status.Message.StartsWith("etcdserver: ", StringComparison.Ordinal);
 }
 
 /// <summary>Formats file errors as Go's os package does.</summary>

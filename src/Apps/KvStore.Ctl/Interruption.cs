@@ -6,18 +6,44 @@ namespace KvStore.Ctl;
 internal sealed class Interruption : IDisposable
 {
     private const int OfShell = 128; // a shell adds it to the number of the signal that ended a program
+    private const int HangUp = 1;
     private const int Interrupt = 2;
     private const int BrokenPipe = 13;
     private const int Terminate = 15;
 
     private readonly CancellationTokenSource _stopping = new();
-    private readonly PosixSignalRegistration[] _registrations;
+    private readonly CancellationTokenSource _terminating = new();
+    private readonly List<PosixSignalRegistration> _registrations = [];
     private volatile int _signal;
     private volatile bool _isReaderGone;
 
-    public Interruption() => _registrations = [PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal), PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal)];
-
     public CancellationToken Stopping => _stopping.Token;
+
+    /// <summary>Cancelled by SIGTERM or SIGHUP. Unlike an interrupt from the terminal, these usually reach only this process and not its children.</summary>
+    public CancellationToken Terminating => _terminating.Token;
+
+    /// <summary>Starts to handle signals. Call it before any other registration, because .NET never handles a signal that was ignored at the first one.</summary>
+    /// <param name="holdsLock">
+    /// True if the command holds a lock until a signal. As in etcdctl, it then handles interrupts even in the background of a script, where the shell
+    /// makes programs ignore them. It also handles the end of its terminal, unless `nohup` started it.
+    /// </param>
+    public void Listen(bool holdsLock)
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            SystemCalls.StopIgnoring(Terminate);
+            if (holdsLock)
+                SystemCalls.StopIgnoring(Interrupt);
+            // By default, .NET would reset the terminal to the settings that it had at the start of this program.
+            _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGCONT, static context => context.Cancel = true));
+        }
+
+        Handle(PosixSignal.SIGINT, Interrupt, secondEndsAtOnce: true);
+        // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
+        Handle(PosixSignal.SIGTERM, Terminate, secondEndsAtOnce: !holdsLock);
+        if (holdsLock)
+            Handle(PosixSignal.SIGHUP, HangUp, secondEndsAtOnce: false);
+    }
 
     /// <summary>The reader of standard output or error is gone. SIGPIPE ends etcdctl then.</summary>
     public void OnReaderGone()
@@ -46,22 +72,22 @@ internal sealed class Interruption : IDisposable
         foreach (var registration in _registrations)
             registration.Dispose();
         _stopping.Dispose();
+        _terminating.Dispose();
     }
 
     /// <summary>An interrupt has priority over a reader that is gone: a terminal interrupts both programs, and the shell checks how the first one ended.</summary>
     private int SignalBehind(ExitCode code)
     {
-        if (code == ExitCode.Interrupted && _signal != 0)
+        if (_signal == HangUp || (code == ExitCode.Interrupted && _signal != 0))
             return _signal;
         return _isReaderGone ? BrokenPipe : 0;
     }
 
-    private void OnSignal(PosixSignalContext context)
+    private void Handle(PosixSignal signal, int number, bool secondEndsAtOnce) => _registrations.Add(PosixSignalRegistration.Create(signal, context =>
     {
-        // A second signal ends the program at once.
-        var signal = context.Signal == PosixSignal.SIGINT ? Interrupt : Terminate;
-        context.Cancel = Interlocked.CompareExchange(ref _signal, signal, 0) == 0;
-        if (context.Cancel)
-            _ = _stopping.CancelAsync();
-    }
+        context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !secondEndsAtOnce;
+        _ = _stopping.CancelAsync();
+        if (number != Interrupt)
+            _ = _terminating.CancelAsync();
+    }));
 }

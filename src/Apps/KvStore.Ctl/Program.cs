@@ -15,6 +15,7 @@ internal static class Program
             OperatingSystem.IsLinux() ? InputDescriptor.Open(interruption.Stopping) : Console.OpenStandardInput(), Encoding.Latin1, detectEncodingFromByteOrderMarks: false);
         var environment = new CtlEnvironment
         {
+            TypedName = ProgramName.Typed,
             Input = input,
             Output = output,
             Errors = errors,
@@ -23,6 +24,8 @@ internal static class Program
             Variables = GivenBytes.Variables(),
             AskPassword = prompt => PasswordPrompt.Ask(prompt, errors, input),
             EndWithReader = () => OutputDescriptor.Attend(interruption.OnReaderGone),
+            ListenForSignals = command => interruption.Listen(command.HoldsLock),
+            Terminating = interruption.Terminating,
         };
         var code = await RunAsync(GivenBytes.Arguments(arguments), environment, interruption.Stopping).ConfigureAwait(false);
         if (await CloseAsync(output).ConfigureAwait(false) is { } unwritten)
@@ -76,6 +79,7 @@ internal static class Program
                 return ExitCode.Success;
             }
 
+            environment.ListenForSignals(command);
             // etcdutl reads no environment variables.
             if (ProgramName.Current != ProgramName.OfflineTool)
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables);

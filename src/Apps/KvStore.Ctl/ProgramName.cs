@@ -12,5 +12,11 @@ internal static class ProgramName
     /// <summary>One of the three names; any other name counts as `kvctl`. .NET shows only the target of a link, so the name comes from the kernel.</summary>
     public static string Current { get; } = Of(GivenBytes.Program ?? Own);
 
+    /// <summary>The name as the user typed it, for completion scripts. It is `kvctl` under `dotnet`, or if a shell would need quotes around it.</summary>
+    public static string Typed =>
+        Path.GetFileName(GivenBytes.Program) is [not '-', ..] and not "dotnet" and var name && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
+            ? name
+            : Own;
+
     internal static string Of(string path) => Path.GetFileName(path) is OnlineTool or OfflineTool ? Path.GetFileName(path) : Own;
 }

@@ -1,14 +1,18 @@
 namespace KvStore.Ctl;
 
-/// <summary>The scripts that complete kvctl's commands and flags in a shell. They call the program itself (<see cref="Completer"/>).</summary>
+/// <summary>
+/// The scripts that complete kvctl's commands and flags in a shell. They call the program that was typed (<see cref="Completer"/>), or kvctl if that word is an
+/// alias. An alias is never run, because it may contain a command such as `del`.
+/// </summary>
 internal static class ShellScripts
 {
     public const string Bash = """
         # bash completion for kvctl
         _kvctl() {
-            local line IFS=$'\n'
+            local line IFS=$'\n' program=${COMP_WORDS[0]/#\~/~}
+            type -P -- "$program" >/dev/null || program=kvctl
             COMPREPLY=()
-            for line in $("${COMP_WORDS[0]}" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null); do
+            for line in $(command "$program" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null); do
                 COMPREPLY+=("${line%%$'\t'*}")
             done
         }
@@ -20,9 +24,10 @@ internal static class ShellScripts
         #compdef kvctl
         # zsh completion for kvctl
         _kvctl() {
-            local line
+            local line program=${words[1]/#\~/$HOME}
             local -a candidates
-            for line in "${(@f)$("${words[1]}" __complete "${(@)words[2,CURRENT]}" 2>/dev/null)}"; do
+            whence -p -- "$program" >/dev/null || program=kvctl
+            for line in "${(@f)$(command "$program" __complete "${(@)words[2,CURRENT]}" 2>/dev/null)}"; do
                 [[ -n "$line" ]] || continue
                 candidates+=("${${line%%$'\t'*}//:/\\:}:${line#*$'\t'}")
             done
@@ -44,9 +49,11 @@ internal static class ShellScripts
         # fish completion for kvctl
         function __kvctl_complete
             set -l words (commandline -opc)
+            set -l program (string replace -r '^~' ~ -- $words[1])
+            command -q -- $program; or set program kvctl
             set -e words[1]
             set -l current (commandline -ct)
-            kvctl __complete $words "$current" 2>/dev/null
+            command $program __complete $words "$current" 2>/dev/null
         end
         complete -c kvctl -a '(__kvctl_complete)'
 

@@ -42,6 +42,20 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _kvctl kvctl\n{expected}\n", ""));
     }
 
+    /// <summary>Method: the program is on the PATH only under the name of a link.</summary>
+    [Theory]
+    [InlineData("etcdctl", "etcdctl")]
+    [InlineData("kv-prod", "~/kv-prod")]
+    [InlineData("kvctl", "some-alias")]
+    public async Task Bash_UnderAnotherName_CompletesThatName(string link, string typed)
+    {
+        using var folder = new TestFolder();
+        File.CreateSymbolicLink(folder.Combine(link), Checkout.Ctl);
+        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc",
+            $"HOME='{folder.Path}'; PATH=$HOME; source <({link} completion bash); complete -p; COMP_WORDS=('{typed}' make-m); COMP_CWORD=1; _{link}; echo $COMPREPLY"]);
+        result.Should().Be(new ProcessResult(0, $"complete -o default -F _{link} {link}\nmake-mirror\n", ""));
+    }
+
     [Fact]
     public async Task BashScript_HasNoSlipOfSyntax()
     {

@@ -17,10 +17,23 @@ public sealed class SignalTests(OneMember member)
     public async Task Signal_IsWhatEndsTheProgram(int signal, string end)
     {
         using var shell = ChildProcess.Start("bash", ["-c", $"set -m; {await WatchAsync()} & echo $!; wait"]);
-        await UntilAsync(shell, "PUT\n");
+        await shell.UntilPrintedAsync("PUT\n");
         ChildProcess.Signal(int.Parse(Regex.Match(shell.Output, "^[0-9]+$", RegexOptions.Multiline).Value), signal);
         await shell.WaitForExitAsync(Limit);
         shell.Errors.Should().StartWith($"[1]+  {end} ");
+    }
+
+    /// <summary>Go programs handle SIGTERM even if their parent ignores it.</summary>
+    [Theory]
+    [InlineData("--default-signal")]
+    [InlineData("--ignore-signal=TERM")]
+    public async Task Terminate_WhileReadingInput_EndsTheProgram(string inherited)
+    {
+        using var reader = ChildProcess.Start("env", [inherited, Checkout.Ctl, "--endpoints", member.Endpoint, "txn", "-i"]);
+        await reader.UntilPrintedAsync("compares:");
+        reader.Signal(ChildProcess.SignalTerminate);
+        await reader.WaitForExitAsync(Limit);
+        reader.ExitCode.Should().Be(143);
     }
 
     [Fact]
@@ -38,7 +51,7 @@ public sealed class SignalTests(OneMember member)
     {
         var loop = $"for i in 1 2; do {await WatchAsync()}{reader}; echo goes on; break; done";
         using var terminal = ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT bash -c '{loop}'", "/dev/null"]);
-        await UntilAsync(terminal, "PUT\n");
+        await terminal.UntilPrintedAsync("PUT\n");
         await terminal.Input.WriteAsync(Interrupt);
         await terminal.Input.FlushAsync();
         await terminal.WaitForExitAsync(Limit);
@@ -51,16 +64,5 @@ public sealed class SignalTests(OneMember member)
     {
         (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "signals", "1")).Should().Be(0);
         return $"env --default-signal=INT {Checkout.Ctl} --endpoints {member.Endpoint} watch signals --rev 1";
-    }
-
-    private static async Task UntilAsync(ChildProcess child, string printed)
-    {
-        using var limit = new CancellationTokenSource(Limit);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!child.Output.Contains(printed, StringComparison.Ordinal))
-        {
-            child.HasExited.Should().BeFalse(child.Output + child.Errors);
-            await poll.WaitForNextTickAsync(limit.Token);
-        }
     }
 }

@@ -5,6 +5,9 @@ namespace KvStore.Ctl;
 /// <summary>What the program uses from the machine. Tests replace it.</summary>
 internal sealed record CtlEnvironment
 {
+    /// <inheritdoc cref="ProgramName.Typed"/>
+    public string TypedName { get; init; } = ProgramName.Own;
+
     public required TextReader Input { get; init; }
 
     public required TextWriter Output { get; init; }
@@ -25,6 +28,12 @@ internal sealed record CtlEnvironment
 
     /// <summary>Called by commands that only watch something, so that they end when the reader of their output is gone.</summary>
     public Action EndWithReader { get; init; } = static () => { };
+
+    /// <summary>Called once, before the command runs.</summary>
+    public Action<CtlCommand> ListenForSignals { get; init; } = static _ => { };
+
+    /// <inheritdoc cref="Interruption.Terminating"/>
+    public CancellationToken Terminating { get; init; }
 
     /// <summary>The clock for timeouts and progress.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;

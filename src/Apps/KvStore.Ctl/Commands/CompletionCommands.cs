@@ -6,14 +6,14 @@ internal static class CompletionCommands
     {
         Subcommands =
         {
-            Script("bash", ShellScripts.Bash, "source <(kvctl completion bash)"),
-            Script("fish", ShellScripts.Fish, "kvctl completion fish | source"),
-            Script("powershell", ShellScripts.PowerShell, "kvctl completion powershell | Out-String | Invoke-Expression"),
-            Script("zsh", ShellScripts.Zsh, "source <(kvctl completion zsh)"),
+            Script("bash", ShellScripts.Bash, $"source <({ProgramName.Current} completion bash)"),
+            Script("fish", ShellScripts.Fish, $"{ProgramName.Current} completion fish | source"),
+            Script("powershell", ShellScripts.PowerShell, $"{ProgramName.Current} completion powershell | Out-String | Invoke-Expression"),
+            Script("zsh", ShellScripts.Zsh, $"source <({ProgramName.Current} completion zsh)"),
         },
     };
 
-    private static CtlCommand Script(string shell, string text, string load) => new(shell, $"Generate the autocompletion script for {shell}; load it with: {load}")
+    private static CtlCommand Script(string shell, string script, string load) => new(shell, $"Generate the autocompletion script for {shell}; load it with: {load}")
     {
         Flags = () => [Flag.Boolean("--no-descriptions", "disable completion descriptions")],
         NeedsCluster = false,
@@ -21,6 +21,7 @@ internal static class CompletionCommands
         {
             if (call.Arguments.Count > 0)
                 throw new CtlException(ExitCode.Error, $"unknown command {GoText.Quote(call.Arguments[0])} for \"{Usage.PathOf(call.Command)}\"") { UsageOf = call.Command };
+            var text = script.Replace(ProgramName.Own, call.Environment.TypedName, StringComparison.Ordinal);
             call.Output.Write(call.Line.GetValue<bool>("--no-descriptions") ? text.Replace($" {Completer.Word} ", $" {Completer.BareWord} ", StringComparison.Ordinal) : text);
             return Task.CompletedTask;
         },

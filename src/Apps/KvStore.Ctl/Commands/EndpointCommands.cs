@@ -72,6 +72,8 @@ internal static class EndpointCommands
             catch (Exception failed) when (failed is GrpcException or ArgumentException)
             {
                 failure ??= WordsOf(failed);
+                if (failed is GrpcException unanswered && ErrorText.CauseOf(unanswered) is { } cause)
+                    call.Errors.Write($"{cause}\n");
                 call.Errors.Write($"Failed to get the {what} of endpoint {endpoint} ({WordsOf(failed)})\n");
             }
         }
@@ -83,6 +85,8 @@ internal static class EndpointCommands
     {
         var endpoints = await MemberEndpoints.OfAsync(call).ConfigureAwait(false);
         var found = await Task.WhenAll(endpoints.Select(endpoint => CheckAsync(call, endpoint))).ConfigureAwait(false);
+        foreach (var endpoint in found.Where(static endpoint => endpoint.Cause is not null))
+            call.Errors.Write($"{endpoint.Cause}\n");
         call.Printer.EndpointHealth(found, call.Errors);
         if (found.Any(endpoint => !endpoint.IsHealthy))
             throw new CtlException(ExitCode.Error, "unhealthy cluster");
@@ -94,7 +98,9 @@ internal static class EndpointCommands
         try
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            var error = await ReadAsync(client, call.Stopping).ConfigureAwait(false) ?? await AlarmsAsync(client, call.Stopping).ConfigureAwait(false);
+            if (await ReadAsync(client, call.Stopping).ConfigureAwait(false) is { } failed)
+                return new EndpointHealth(endpoint, IsHealthy: false, Stopwatch.GetElapsedTime(started), ErrorText.Of(failed), ErrorText.CauseOf(failed));
+            var error = await AlarmsAsync(client, call.Stopping).ConfigureAwait(false);
             return new EndpointHealth(endpoint, error.Length == 0, Stopwatch.GetElapsedTime(started), error);
         }
         catch (ArgumentException unusable)
@@ -106,7 +112,7 @@ internal static class EndpointCommands
     /// <summary>
     /// Reads a key, which needs a leader and a quorum. "Permission denied" also proves that they exist. Returns null if they do, otherwise the error.
     /// </summary>
-    private static async Task<string?> ReadAsync(KvStore.Client.KvClient client, CancellationToken stopping)
+    private static async Task<GrpcException?> ReadAsync(KvStore.Client.KvClient client, CancellationToken stopping)
     {
         try
         {
@@ -119,7 +125,7 @@ internal static class EndpointCommands
         }
         catch (GrpcException failed)
         {
-            return ErrorText.Of(failed);
+            return failed;
         }
     }
 

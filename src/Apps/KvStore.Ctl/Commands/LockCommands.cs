@@ -15,6 +15,7 @@ internal static class LockCommand
     {
         Flags = () => [Flag.Integer("--ttl", "10", "timeout for session")],
         HasTimeout = false,
+        HoldsLock = true,
         Run = RunAsync,
     };
 
@@ -39,28 +40,28 @@ internal static class LockCommand
 
     private static async Task HoldAsync(Invocation call, Session session, LockResponse held)
     {
-        var shown = await call.Client.Kv.RangeAsync(new RangeRequest { Key = held.Key }, CancellationToken.None).ConfigureAwait(false);
+        var shown = await Waiting.FinishAsync(call, limit => call.Client.Kv.RangeAsync(new RangeRequest { Key = held.Key }, limit)).ConfigureAwait(false);
         if (shown.Kvs.Count == 0)
             throw new CtlException(ExitCode.Error, "lock lost on init");
         call.Printer.Get(shown);
         await call.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
         if (!await Waiting.UntilStoppedAsync(call, session).ConfigureAwait(false))
             throw new CtlException(ExitCode.Error, "session expired");
-        await call.Client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key }, CancellationToken.None).ConfigureAwait(false);
+        await Waiting.FinishAsync(call, limit => call.Client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key }, limit)).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// The program gets the lock's key and its revision (the fence) in environment variables. This process does not forward signals; the terminal sends them to
-    /// both.
+    /// The program gets the lock's key and its revision (the fence) in environment variables. The lock is held until the program has ended, also
+    /// after a signal.
     /// </summary>
     private static async Task ExecuteAsync(Invocation call, LockResponse held)
     {
         var failure = await RunProgramAsync(call, held).ConfigureAwait(false);
         try
         {
-            await call.Client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key }, CancellationToken.None).ConfigureAwait(false);
+            await Waiting.FinishAsync(call, limit => call.Client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key }, limit)).ConfigureAwait(false);
         }
-        catch (GrpcException) when (failure is not null)
+        catch (Exception failed) when (failed is GrpcException or CtlException && failure is not null)
         {
             // The caller needs the exit code of the program. If the unlock failed, the lock ends with its lease.
         }
@@ -73,13 +74,11 @@ internal static class LockCommand
     {
         try
         {
-            var code = await ChildProgram.RunAsync(
+            return await ChildProgram.RunAsync(
                 call.Arguments[1..],
                 hasInput: false,
-                CancellationToken.None,
-                ("ETCD_LOCK_KEY", GoText.OfBytes(held.Key)),
-                ("ETCD_LOCK_REV", held.Header.Revision.ToString(CultureInfo.InvariantCulture))).ConfigureAwait(false);
-            return code == 0 ? null : new CtlException((ExitCode)code, $"exit status {code}");
+                [("ETCD_LOCK_KEY", GoText.OfBytes(held.Key)), ("ETCD_LOCK_REV", held.Header.Revision.ToString(CultureInfo.InvariantCulture))],
+                call.Environment.Terminating).ConfigureAwait(false);
         }
         catch (Win32Exception refused)
         {
@@ -95,6 +94,7 @@ internal static class ElectCommand
     {
         Flags = () => [Flag.Boolean("--listen", "observation mode", letter: 'l')],
         HasTimeout = false,
+        HoldsLock = true,
         Run = RunAsync,
     };
 
@@ -135,12 +135,12 @@ internal static class ElectCommand
             lease => call.Client.Election.CampaignAsync(new CampaignRequest { Name = name, Value = value, Lease = lease }, call.Stopping)).ConfigureAwait(false);
         await using (session.ConfigureAwait(false))
         {
-            var shown = await call.Client.Kv.RangeAsync(new RangeRequest { Key = elected.Leader.Key }, CancellationToken.None).ConfigureAwait(false);
+            var shown = await Waiting.FinishAsync(call, limit => call.Client.Kv.RangeAsync(new RangeRequest { Key = elected.Leader.Key }, limit)).ConfigureAwait(false);
             call.Printer.Get(shown);
             await call.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
             if (!await Waiting.UntilStoppedAsync(call, session).ConfigureAwait(false))
                 throw new CtlException(ExitCode.Error, "elect: session expired");
-            await call.Client.Election.ResignAsync(new ResignRequest { Leader = elected.Leader }, CancellationToken.None).ConfigureAwait(false);
+            await Waiting.FinishAsync(call, limit => call.Client.Election.ResignAsync(new ResignRequest { Leader = elected.Leader }, limit)).ConfigureAwait(false);
         }
     }
 }
@@ -173,12 +173,31 @@ internal static class Waiting
             }
             catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
             {
+                // The member may have granted the lock in this moment. Revoking the lease releases it.
+                if (session is not null)
+                    await session.DisposeAsync().ConfigureAwait(false);
                 throw new CtlException(ExitCode.Error, "context canceled");
             }
             catch (GrpcException refused)
             {
-                throw new CtlException(ExitCode.Error, refused.Code == StatusCode.Unknown ? GoText.Of(refused.Message) : ErrorText.Of(refused));
+                throw new CtlException(ExitCode.Error, refused.Code == StatusCode.Unknown ? GoText.Of(refused.Status.Message) : ErrorText.Of(refused));
             }
+        }
+    }
+
+    /// <summary>Makes a call that a signal must not cancel. After a signal, it has --command-timeout left, so that the program also ends without a cluster.</summary>
+    public static async Task<T> FinishAsync<T>(Invocation call, Func<CancellationToken, Task<T>> send)
+    {
+        var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given ? LongTimes.Limit(given) : Timeout.InfiniteTimeSpan;
+        using var limit = new CancellationTokenSource();
+        await using var registration = call.Stopping.Register(() => limit.CancelAfter(timeout)).ConfigureAwait(false);
+        try
+        {
+            return await send(limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
+        {
+            throw new CtlException(ExitCode.Error, "context deadline exceeded");
         }
     }
 

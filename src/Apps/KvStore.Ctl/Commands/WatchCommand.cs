@@ -160,17 +160,17 @@ internal static class WatchCommand
         var shown = $"[{string.Join(' ', program.Select(GoText.Quote))}]";
         try
         {
-            var code = await ChildProgram.RunAsync(
-                program,
-                hasInput: true,
-                call.Stopping,
+            (string, string)[] variables =
+            [
                 ("ETCD_WATCH_REVISION", FormattableString.Invariant($"{answer.Header.Revision}")),
                 ("ETCD_WATCH_EVENT_TYPE", change.Type == Event.Types.EventType.Put ? "\"PUT\"" : "\"DELETE\""),
                 ("ETCD_WATCH_KEY", GoText.Quote(GoText.OfBytes(change.Kv.Key))),
-                ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value)))).ConfigureAwait(false);
-            if (code == 0)
+                ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value))),
+            ];
+            // A signal ends only the wait: the terminal sends its signals to the program too.
+            if (await ChildProgram.RunAsync(program, hasInput: true, variables, CancellationToken.None).WaitAsync(call.Stopping).ConfigureAwait(false) is not { } failure)
                 return;
-            Complain(call, $"command {shown} error (exit status {code})");
+            Complain(call, $"command {shown} error ({failure.Message})");
         }
         catch (System.ComponentModel.Win32Exception refused)
         {

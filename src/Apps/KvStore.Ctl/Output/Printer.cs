@@ -75,8 +75,8 @@ internal abstract class Printer(TextWriter output)
     protected void Refuse() => throw new CtlException(ExitCode.BadFeature, $"{Format} not supported as output format");
 }
 
-/// <summary>The health of one endpoint. An empty error means healthy.</summary>
-internal sealed record EndpointHealth(string Endpoint, bool IsHealthy, TimeSpan Took, string Error);
+/// <summary>The health of one endpoint. An empty error means healthy. The cause is the line of <see cref="ErrorText.CauseOf"/>.</summary>
+internal sealed record EndpointHealth(string Endpoint, bool IsHealthy, TimeSpan Took, string Error, string? Cause = null);
 
 /// <summary>The status of one endpoint. The release is null if it is not to be shown.</summary>
 internal sealed record EndpointStatus(string Endpoint, StatusResponse Status, string? Release);

@@ -13,7 +13,7 @@ internal static class ChildProgram
     private const int ErrorFormat = 8;
     private const int ErrorAccess = 13;
     private const int BrokenPipe = 13; // SIGPIPE
-    private const int OfShell = 128;
+    private const int Terminate = 15; // SIGTERM
     private const short SetDefaultSignals = 4; // POSIX_SPAWN_SETSIGDEF
 
     // Large enough for posix_spawnattr_t, posix_spawn_file_actions_t and sigset_t of any C library.
@@ -21,20 +21,21 @@ internal static class ChildProgram
     private const int ActionsBytes = 256;
     private const int SignalsBytes = 128;
 
-    /// <summary>Runs the program and waits for its end. Cancelling ends only the wait: the terminal sends its signals to the program too.</summary>
+    /// <summary>Runs the program and waits for its end.</summary>
     /// <param name="words">The program and its arguments, in GoText form.</param>
     /// <param name="hasInput">True: the program reads our standard input. False: its input is empty.</param>
-    /// <param name="stopping">Ends the wait.</param>
     /// <param name="variables">Additional environment variables, in GoText form.</param>
-    /// <returns>The exit code, as a shell shows it.</returns>
+    /// <param name="terminating">Sends SIGTERM to the program. The wait continues.</param>
+    /// <returns>Null after success. Otherwise the exit code and the error text that etcdctl has for it.</returns>
     /// <exception cref="Win32Exception">The program could not be started. <see cref="Refusal"/> has the error text.</exception>
-    public static async Task<int> RunAsync(IReadOnlyList<string> words, bool hasInput, CancellationToken stopping, params IEnumerable<(string Name, string Value)> variables)
+    public static async Task<CtlException?> RunAsync(IReadOnlyList<string> words, bool hasInput, IEnumerable<(string Name, string Value)> variables, CancellationToken terminating)
     {
         var environment = GivenBytes.Variables();
         foreach (var (name, value) in variables)
             environment[name] = value;
         var child = Start(words, [.. environment.Select(variable => $"{variable.Key}={variable.Value}")], hasInput);
-        return await Task.Run(() => ExitCodeOf(child), CancellationToken.None).WaitAsync(stopping).ConfigureAwait(false);
+        await using var forwarding = terminating.Register(() => _ = Kill(child, Terminate)).ConfigureAwait(false);
+        return await Task.Run(() => FailureOf(child), CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>Go's error text for a program that could not be started.</summary>
@@ -90,7 +91,7 @@ internal static class ChildProgram
         return pointers;
     }
 
-    private static int ExitCodeOf(int child)
+    private static CtlException? FailureOf(int child)
     {
         int status;
         while (Wait(child, out status, 0) < 0)
@@ -99,9 +100,17 @@ internal static class ChildProgram
                 throw new Win32Exception(error);
         }
 
-        var signal = status & 0x7f;
-        return signal == 0 ? (status >> 8) & 0xff : OfShell + signal;
+        var (signal, code) = (status & 0x7f, (status >> 8) & 0xff);
+        if (signal == 0)
+            return code == 0 ? null : new CtlException((ExitCode)code, $"exit status {code}");
+        return new CtlException(ExitCode.ProgramKilled, $"signal: {Marshal.PtrToStringUTF8(SignalName(signal))?.ToLowerInvariant()}");
     }
+
+    [DllImport("libc", EntryPoint = "kill")]
+    private static extern int Kill(int child, int signal);
+
+    [DllImport("libc", EntryPoint = "strsignal")]
+    private static extern nint SignalName(int signal);
 
     [DllImport("libc", EntryPoint = "posix_spawnp")]
     private static extern int Spawn(out int child, nint program, byte[] actions, byte[] attributes, nint[] arguments, nint[] environment);

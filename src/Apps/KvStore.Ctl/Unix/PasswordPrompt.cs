@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace KvStore.Ctl;
 
 /// <summary>Asks for a password. The terminal does not show what the user types.</summary>
@@ -22,7 +24,10 @@ internal static class PasswordPrompt
         var silent = settings.ToArray();
         var flags = silent.AsSpan(LocalFlagsAt, sizeof(uint));
         BitConverter.TryWriteBytes(flags, BitConverter.ToUInt32(flags) & ~Echo);
-        _ = SystemCalls.SetTerminal(Input, Now, ref silent[0]);
+        // These signals end the program without running the finally block.
+        using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, _ => Use(settings));
+        using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ => Use(settings));
+        Use(silent);
         try
         {
             return Line(input);
@@ -30,11 +35,13 @@ internal static class PasswordPrompt
         finally
         {
             // This is needed after a signal too. Otherwise the shell would not show what the user types.
-            _ = SystemCalls.SetTerminal(Input, Now, ref settings[0]);
+            Use(settings);
             errors.Write("\n");
             errors.Flush();
         }
     }
+
+    private static void Use(byte[] settings) => _ = SystemCalls.SetTerminal(Input, Now, ref settings[0]);
 
     private static string Line(TextReader input)
     {

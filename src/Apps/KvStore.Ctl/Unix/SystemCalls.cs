@@ -14,6 +14,10 @@ internal static class SystemCalls
     public const int ErrorBrokenPipe = 32;
 
     private const nint DefaultAction = 0; // SIG_DFL
+    private const nint Ignored = 1; // SIG_IGN
+
+    /// <summary>Large enough for struct sigaction of any C library. Its first word is the handler.</summary>
+    private const int SignalActionWords = 64;
 
     private const int GetDescriptorFlags = 1;
     private const int CloseOnExec = 1;
@@ -63,6 +67,17 @@ internal static class SystemCalls
         _ = SetHandler(signal, DefaultAction);
         _ = Raise(signal);
     }
+
+    /// <summary>Gives a signal its default action if the caller made this program ignore it.</summary>
+    public static void StopIgnoring(int signal)
+    {
+        var action = new nint[SignalActionWords];
+        if (SignalAction(signal, 0, ref action[0]) == 0 && action[0] == Ignored)
+            _ = SetHandler(signal, DefaultAction);
+    }
+
+    [DllImport("libc", EntryPoint = "sigaction")]
+    private static extern int SignalAction(int signal, nint next, ref nint current);
 
     [DllImport("libc", EntryPoint = "signal")]
     private static extern nint SetHandler(int signal, nint handler);

@@ -1,0 +1,31 @@
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>docs/KVCTL.md agrees with the program.</summary>
+public sealed class ManualTests(OneMember member)
+{
+    private static readonly string Manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/KVCTL.md"));
+
+    [Fact]
+    public async Task Transaction_OfTheManual_SucceedsOnce()
+    {
+        var input = Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value;
+        string[] words = ["--endpoints", member.Endpoint, "txn"];
+        (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "SUCCESS\n\nOK\n\n0\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "FAILURE\n\njob/owner\nworker 1\n", ""));
+    }
+
+    /// <summary>The program fails, which also ends the watch.</summary>
+    [Theory]
+    [InlineData("ETCD_LOCK_", "lock", "manual")]
+    [InlineData("ETCD_WATCH_", "watch", "manual", "--rev=1")]
+    public async Task Variables_OfAProgram_AreThoseOfTheManual(string prefix, params string[] words)
+    {
+        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "manual", "1")).Should().Be(0);
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, .. words, "--", "sh", "-c", $"env | grep ^{prefix}; false"]);
+        IEnumerable<string> Names(string text) => Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
+        Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(Manual));
+    }
+}

@@ -1,0 +1,83 @@
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>`lock` and `elect` in the background of a script release what they hold when they are ended. The exit codes are those of etcdctl 3.5.</summary>
+public sealed class LockSignalTests(OneMember member)
+{
+    private const int HangUp = 1;
+
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+
+    private readonly string _name = Guid.NewGuid().ToString("N");
+
+    [Theory]
+    [InlineData("lock", "--ttl=600", ChildProcess.SignalInterrupt, 0)]
+    [InlineData("lock", "--ttl=600", ChildProcess.SignalTerminate, 0)]
+    [InlineData("lock", "--ttl=600", HangUp, 129)]
+    [InlineData("elect", "me", ChildProcess.SignalInterrupt, 0)]
+    [InlineData("elect", "me", ChildProcess.SignalTerminate, 0)]
+    [InlineData("elect", "me", HangUp, 129)]
+    public async Task Signal_Releases(string command, string argument, int signal, int code)
+    {
+        using var holder = StartInBackground(member.Endpoint, command, _name, argument);
+        await holder.UntilPrintedAsync(_name + "/");
+        holder.Signal(signal);
+        await holder.WaitForExitAsync(Limit);
+        (holder.ExitCode, holder.Errors, await IsHeldAsync()).Should().Be((code, "", false));
+    }
+
+    /// <summary>Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice.</summary>
+    [Fact]
+    public async Task Terminate_ReachesTheProgram_AndTheLockIsHeldUntilItHasEnded()
+    {
+        using var folder = new TestFolder();
+        var program = $"trap 'echo stopping' TERM; echo running; until [ -e '{folder.Combine("done")}' ]; do sleep 0.05; done; exit 7";
+        using var holder = StartInBackground(member.Endpoint, "lock", _name, "--ttl=600", "--", "sh", "-c", program);
+        await holder.UntilPrintedAsync("running");
+        holder.Signal(ChildProcess.SignalTerminate);
+        await holder.UntilPrintedAsync("stopping");
+        holder.Signal(ChildProcess.SignalTerminate);
+        (await IsHeldAsync()).Should().BeTrue();
+        await File.WriteAllTextAsync(folder.Combine("done"), "");
+        await holder.WaitForExitAsync(Limit);
+        (holder.ExitCode, await IsHeldAsync()).Should().Be((7, false));
+    }
+
+    [Theory]
+    [InlineData("TERM")]
+    [InlineData("KILL")]
+    public async Task Program_EndedByASignal_IsReportedAsByEtcdctl(string signal)
+    {
+        Task<ProcessResult> RunAsync(string tool) =>
+            ChildProcess.RunAsync(tool, ["--endpoints", member.Endpoint, "lock", _name, "--", "sh", "-c", $"kill -{signal} $$"]);
+        var ours = await RunAsync(Checkout.Ctl);
+        ours.ExitCode.Should().Be(255);
+        ours.Should().Be(await RunAsync(Checkout.Etcdctl));
+    }
+
+    [Fact]
+    public async Task Terminate_WhenTheClusterDoesNotAnswer_StillEndsTheProgram()
+    {
+        await using var own = new OneMember();
+        await own.InitializeAsync();
+        using var holder = StartInBackground(own.Endpoint, "lock", _name, "--ttl=600", "--command-timeout=100ms");
+        await holder.UntilPrintedAsync(_name + "/");
+        await own.Server.KillAsync();
+        holder.Signal(ChildProcess.SignalTerminate);
+        await holder.WaitForExitAsync(Limit);
+        // 143: the call was sent before the program noticed that the connection was closed.
+        holder.ExitCode.Should().BeOneOf(1, 143);
+    }
+
+    /// <summary>With the signal settings that a shell gives to `command &amp;`, whatever the test run has inherited.</summary>
+    private static ChildProcess StartInBackground(string endpoint, params string[] words) =>
+        ChildProcess.Start("env", ["--default-signal", "--ignore-signal=INT,QUIT", Checkout.Ctl, "--endpoints", endpoint, "--command-timeout=1m", .. words]);
+
+    private async Task<bool> IsHeldAsync()
+    {
+        var run = new CtlRun();
+        (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", _name)).Should().Be(0);
+        return run.Output.Length > 0;
+    }
+}
