@@ -8,6 +8,7 @@ internal static class Assemblies
         {
             "Server" => "kvstore.dll",
             "Ctl" => "kvctl.dll",
+            "DevServer" => "kvstore-dev.dll",
             _ => $"KvStore.{project}.dll",
         });
 }

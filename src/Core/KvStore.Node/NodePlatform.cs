@@ -19,11 +19,18 @@ public sealed record NodePlatform
 
     public required ITraceSink Trace { get; init; }
 
-    /// <summary>
-    /// The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time. The
-    /// Apply lane reads it for each batch, because a tick is too coarse to measure the time of a lease.
-    /// </summary>
+    /// <summary>The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time.</summary>
     public required Func<Instant> Now { get; init; }
+
+    /// <summary>
+    /// The clock of leases, by default <see cref="Now"/>. The Apply lane reads it for each batch, because a tick is too coarse. The test
+    /// server moves only this clock, so that leases expire but waiting calls do not time out.
+    /// </summary>
+    public Func<Instant> LeaseClock
+    {
+        get => field ?? Now;
+        init;
+    }
 
     /// <summary>The seed for election timeouts and read contexts. In production it comes from the operating system's random generator.</summary>
     public required ulong Seed { get; init; }

@@ -52,7 +52,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _lanes = platform.Lanes;
         // If the lane is full, this message is dropped, and the next tick does the work.
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
-        _clock = platform.Now;
+        _clock = platform.LeaseClock;
         _store = store;
         _applier = applier;
         _makeApplier = makeApplier;

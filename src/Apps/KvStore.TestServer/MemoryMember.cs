@@ -1,0 +1,114 @@
+using System.Diagnostics;
+using KvStore.Api;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+using KvStore.Wal;
+
+namespace KvStore.TestServer;
+
+/// <summary>The node and the services of the real server on a platform in memory, from one start to the next stop.</summary>
+internal sealed class MemoryMember : IAsyncDisposable
+{
+    /// <summary>A segment of the log is allocated as a whole. This size keeps it out of the large object heap.</summary>
+    private const int SegmentBytes = 64 * 1024;
+
+    /// <summary>The lowest cost that bcrypt supports. The server's default would add 70 ms to each login.</summary>
+    private const int BcryptCost = 4;
+
+    /// <summary>etcd's default.</summary>
+    private static readonly TimeSpan TokenLifetime = TimeSpan.FromMinutes(5);
+
+    private readonly PooledLanes _lanes = new();
+    private readonly PendingCalls _calls;
+    private readonly SimpleTokens _tokens;
+    private readonly KvNode _node;
+    private readonly ITimer _ticks;
+
+    public MemoryMember(MemberState state)
+    {
+        var api = new ApiOptions { Time = TimeProvider.System };
+        var peers = new NoPeers();
+        var started = Stopwatch.GetTimestamp();
+        _calls = new PendingCalls(api);
+        _tokens = new SimpleTokens(state.Clock, TokenLifetime);
+        var platform = new NodePlatform
+        {
+            Files = state.Files,
+            Stores = state.Stores,
+            Network = peers,
+            Lanes = _lanes,
+            Replies = _calls,
+            Trace = NoTrace.Instance,
+            Now = () => new Instant(Stopwatch.GetElapsedTime(started).Ticks),
+            LeaseClock = () => new Instant(state.Clock.GetTimestamp()),
+            Seed = (ulong)Random.Shared.NextInt64(),
+        };
+        var options = new NodeOptions
+        {
+            DataDirectory = "/memory",
+            Name = state.Name,
+            ClientUrls = state.ClientUrls,
+            Wal = new WalOptions { SegmentBytes = SegmentBytes },
+            Applier = new ApplierOptions { IsAwaitedHere = _calls.IsAwaited, Tokens = _tokens },
+        };
+        // etcd's default peer URL and token give etcd's default IDs. Nothing listens at this URL.
+        _node = KvNode.Start(platform, options, BootstrapPlan.Found([(state.Name, ["http://localhost:2380"])], "etcd-cluster", state.Name));
+        var security = new CallerSecurity { Passwords = BcryptPasswords.Instance, Tokens = _tokens, BcryptCost = BcryptCost };
+        Services = new EtcdServices(_node, _calls, new RequestIds(_node.Status.Self, (ulong)Random.Shared.NextInt64()), peers, api, security);
+        _ticks = api.Time.CreateTimer(_ => Tick(), state: null, options.TickInterval, options.TickInterval);
+    }
+
+    public EtcdServices Services { get; }
+
+    /// <summary>Fails after an internal error, which would end the process of a real server.</summary>
+    public Task Ended => _lanes.Ended;
+
+    /// <summary>Sends the ticks that the member needs to elect itself, without waiting for the timer.</summary>
+    public async Task UntilReadyAsync(CancellationToken cancellationToken)
+    {
+        do
+            await SettleAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        while (_node.Status is not { IsPublished: true, HasLeader: true });
+    }
+
+    /// <summary>Makes the member read its clocks, and waits until it has done all that is due.</summary>
+    public Task SettleAsync()
+    {
+        Tick();
+        return _lanes.UntilIdleAsync();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _ticks.DisposeAsync().ConfigureAwait(false);
+        _lanes.Stop();
+        try
+        {
+            await _lanes.Ended.ConfigureAwait(false);
+        }
+        finally
+        {
+            _node.Dispose();
+            Services.Dispose();
+            _calls.Dispose();
+            _tokens.Dispose();
+        }
+    }
+
+    // The lock keeps the times of the ticks in order, because the timer and the test both send them.
+    private void Tick()
+    {
+        lock (_lanes)
+            _node.Tick(_node.Now);
+    }
+}
+
+/// <summary>The parts of a member that outlast a restart.</summary>
+internal sealed record MemberState(string Name, IReadOnlyList<string> ClientUrls, MovableClock Clock)
+{
+    public MemoryFileSystem Files { get; } = new();
+
+    public MemoryStores Stores { get; } = new();
+}
