@@ -1,0 +1,67 @@
+using KvStore.Client;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using OpenTelemetry.Metrics;
+using OpenTelemetry.Trace;
+
+// The namespace of the extended type, so that the methods are found without another using directive.
+namespace Microsoft.Extensions.Hosting;
+
+/// <summary>Registers clients for the resources of an Aspire application, each with a health check, traces and metrics.</summary>
+/// <remarks>
+/// The connection string lists the endpoints, separated by commas. The section <c>Aspire:KvStore:Client</c> may set the other properties of
+/// <see cref="KvClientOptions"/>, and <c>DisableHealthChecks</c>, <c>DisableTracing</c> and <c>DisableMetrics</c>. Its subsection with the name of a
+/// connection overrides it.
+/// </remarks>
+public static class KvStoreAspireClient
+{
+    private const string Section = "Aspire:KvStore:Client";
+    private const string TelemetrySource = "KvStore.Client";
+
+    /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/>.</summary>
+    /// <param name="builder">The application.</param>
+    /// <param name="connectionName">The name of the resource in the app host.</param>
+    /// <param name="configure">Changes the options after they were read.</param>
+    /// <exception cref="InvalidOperationException">The connection string is missing.</exception>
+    public static IHostApplicationBuilder AddKvStoreClient(this IHostApplicationBuilder builder, string connectionName, Func<KvClientOptions, KvClientOptions>? configure = null)
+    {
+        builder.Services.AddKvClient(ReadOptions(builder.Configuration, connectionName, configure));
+        return AddMonitoring(builder, connectionName, clientKey: null);
+    }
+
+    /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/> as keyed services. The key is the name of the connection.</summary>
+    /// <inheritdoc cref="AddKvStoreClient"/>
+    public static IHostApplicationBuilder AddKeyedKvStoreClient(this IHostApplicationBuilder builder, string connectionName, Func<KvClientOptions, KvClientOptions>? configure = null)
+    {
+        builder.Services.AddKeyedKvClient(connectionName, ReadOptions(builder.Configuration, connectionName, configure));
+        return AddMonitoring(builder, connectionName, clientKey: connectionName);
+    }
+
+    private static KvClientOptions ReadOptions(IConfiguration configuration, string connectionName, Func<KvClientOptions, KvClientOptions>? configure)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(connectionName);
+        if (configuration.GetConnectionString(connectionName)?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is not { Length: > 0 } endpoints)
+            throw new InvalidOperationException($"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}");
+        var options = new KvClientOptions { Endpoints = [] };
+        configuration.Bind(Section, options);
+        configuration.Bind($"{Section}:{connectionName}", options);
+        options = options with { Endpoints = endpoints };
+        return configure?.Invoke(options) ?? options;
+    }
+
+    private static IHostApplicationBuilder AddMonitoring(IHostApplicationBuilder builder, string connectionName, string? clientKey)
+    {
+        var settings = builder.Configuration.GetSection(Section);
+        bool IsSet(string name) => settings.GetValue($"{connectionName}:{name}", settings.GetValue<bool>(name));
+
+        // Two health checks must not have the same name, even if a client is registered twice.
+        var check = clientKey is null ? "KvStore.Client" : $"KvStore.Client_{clientKey}";
+        if (!IsSet("DisableHealthChecks") && builder.Properties.TryAdd($"{Section}:{check}", true))
+            builder.Services.AddHealthChecks().AddKvStore(check, clientKey: clientKey);
+        if (!IsSet("DisableTracing"))
+            builder.Services.ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource(TelemetrySource));
+        if (!IsSet("DisableMetrics"))
+            builder.Services.ConfigureOpenTelemetryMeterProvider(static metrics => metrics.AddMeter(TelemetrySource));
+        return builder;
+    }
+}

@@ -1,0 +1,58 @@
+using System.Xml;
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+
+namespace KvStore.Client.DataProtection;
+
+/// <summary>The key ring, with one key of the store for each XML element. The interface is synchronous, so each method blocks its thread.</summary>
+internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix) : IDeletableXmlRepository
+{
+    /// <summary>A key has about 1,000 characters, and 3,000 if it is encrypted with a certificate. The limit also bounds the nesting.</summary>
+    private const int CharactersMax = 32 * 1024;
+
+    public IReadOnlyCollection<XElement> GetAllElements() => ReadAll().ConvertAll(static stored => stored.Element);
+
+    /// <summary>The friendly name is optional and may repeat, so a random part keeps one element from replacing another.</summary>
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        var xml = element.ToString(SaveOptions.DisableFormatting);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(xml.Length, CharactersMax, nameof(element));
+        kv.PutAsync($"{prefix}{friendlyName}.{Guid.NewGuid():N}", xml).GetAwaiter().GetResult();
+    }
+
+    public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
+    {
+        var all = ReadAll();
+        chooseElements(all);
+        foreach (var stored in all.Where(static stored => stored.DeletionOrder is not null).OrderBy(static stored => stored.DeletionOrder))
+            kv.DeleteAsync(stored.Key).GetAwaiter().GetResult();
+        return true;
+    }
+
+    private List<StoredElement> ReadAll() =>
+        [.. kv.GetRangeAsync(KeyRange.Prefix(prefix)).GetAwaiter().GetResult().Entries.Select(static entry => new StoredElement(entry.Key, Parse(entry)))];
+
+    /// <summary>A damaged element must not be skipped, because it may be the revocation of a key.</summary>
+    private static XElement Parse(KvEntry entry)
+    {
+        try
+        {
+            var settings = new XmlReaderSettings { DtdProcessing = DtdProcessing.Prohibit, MaxCharactersInDocument = CharactersMax };
+            using var reader = XmlReader.Create(new StringReader(entry.Value.ToString()), settings);
+            return XElement.Load(reader);
+        }
+        catch (XmlException invalid)
+        {
+            throw new InvalidDataException($"the value of {entry.Key} is not valid XML for data protection; restore it or delete it", invalid);
+        }
+    }
+
+    private sealed class StoredElement(KvBytes key, XElement element) : IDeletableElement
+    {
+        public KvBytes Key => key;
+
+        public XElement Element => element;
+
+        public int? DeletionOrder { get; set; }
+    }
+}

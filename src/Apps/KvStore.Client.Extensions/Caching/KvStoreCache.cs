@@ -1,0 +1,136 @@
+using System.Buffers;
+using System.Text;
+using KvStore.Grpc;
+using KvStore.Primitives;
+using Microsoft.Extensions.Caching.Distributed;
+
+namespace KvStore.Client.Extensions;
+
+/// <summary>
+/// A distributed cache with one lease for each entry that expires. Reading a sliding entry renews its lease, which makes no new revision.
+/// Renewals and changes of leader extend a lease, so an absolute deadline is also stored with the value, and each reader checks it.
+/// </summary>
+internal sealed class KvStoreCache(IKvClient client, TimeProvider time) : IBufferDistributedCache
+{
+    /// <summary>etcd's longest lease, about 285 years.</summary>
+    private static readonly TimeSpan LeaseMax = TimeSpan.FromSeconds(9_000_000_000);
+
+    /// <summary>The default encoding replaces invalid characters, so two different keys could share an entry.</summary>
+    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default) => (await ReadAsync(key, token).ConfigureAwait(false))?.Value.ToArray();
+
+    public async ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
+    {
+        if (await ReadAsync(key, token).ConfigureAwait(false) is not { } entry)
+            return false;
+        destination.Write(entry.Value.FirstSpan);
+        return true;
+    }
+
+    public Task RefreshAsync(string key, CancellationToken token = default) => ReadAsync(key, token);
+
+    public Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        return SetAsync(key, new ReadOnlySequence<byte>(value), options, token).AsTask();
+    }
+
+    public async ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        var name = Encode(key);
+        var (entry, timeToLive) = Plan(value, options);
+        var lease = timeToLive is { } life ? await client.Lease.GrantAsync(life, token).ConfigureAwait(false) : default;
+        try
+        {
+            var put = await client.Kv.PutAsync(name, entry.Encode(), new PutOptions { Lease = lease, WithPrevious = true }, token).ConfigureAwait(false);
+            await RevokeAsync(LeaseOf(put.Previous), token).ConfigureAwait(false);
+        }
+        catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
+        {
+            // The new value expired before it was written. It still replaces the old one.
+            await RemoveAsync(key, token).ConfigureAwait(false);
+        }
+        catch (GrpcException refused) when (refused.Code is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied)
+        {
+            await RevokeAsync(lease, token).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    public async Task RemoveAsync(string key, CancellationToken token = default)
+    {
+        var deleted = await client.Kv.DeleteAsync(Encode(key), withPrevious: true, token).ConfigureAwait(false);
+        await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
+    }
+
+    // The client has no synchronous calls, so these methods block their thread.
+
+    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+
+    public bool TryGet(string key, IBufferWriter<byte> destination) => TryGetAsync(key, destination).AsTask().GetAwaiter().GetResult();
+
+    public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
+
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+
+    public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).AsTask().GetAwaiter().GetResult();
+
+    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+
+    private async Task<CacheEntry?> ReadAsync(string key, CancellationToken token)
+    {
+        var stored = await client.Kv.GetAsync(Encode(key), cancellationToken: token).ConfigureAwait(false);
+        if (stored is null || CacheEntry.Decode(stored.Value) is not { } entry || entry.DeadlineTicks <= time.GetUtcNow().UtcTicks)
+            return null;
+        try
+        {
+            if (entry.Slides)
+                await client.Lease.KeepAliveOnceAsync(stored.Lease.Value, token).ConfigureAwait(false);
+        }
+        catch (GrpcException ended) when (ended.Code == StatusCode.NotFound)
+        {
+            // The entry has just been replaced or has just expired. It existed when it was read.
+        }
+
+        return entry;
+    }
+
+    /// <summary>If both kinds of absolute expiration are set, the relative one applies, as in Microsoft's distributed caches.</summary>
+    private (CacheEntry Entry, TimeSpan? TimeToLive) Plan(ReadOnlySequence<byte> value, DistributedCacheEntryOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        var now = time.GetUtcNow();
+        var absolute = Capped(options.AbsoluteExpirationRelativeToNow ?? options.AbsoluteExpiration - now);
+        if (absolute <= TimeSpan.Zero)
+            throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "the absolute expiration must be in the future");
+        var sliding = Capped(options.SlidingExpiration);
+        var slides = sliding < (absolute ?? TimeSpan.MaxValue);
+        return (new CacheEntry(slides, (now.UtcTicks + absolute?.Ticks) ?? CacheEntry.NoDeadline, value), slides ? sliding : absolute);
+    }
+
+    /// <summary>Without this, a key that is written often would leave many empty leases in the members' memory.</summary>
+    private async Task RevokeAsync(LeaseId lease, CancellationToken token)
+    {
+        try
+        {
+            if (!lease.IsNone)
+                await client.Lease.RevokeAsync(lease, token).ConfigureAwait(false);
+        }
+        catch (Exception failed) when (failed is GrpcException or OperationCanceledException)
+        {
+            // The lease has no key and expires by itself.
+        }
+    }
+
+    /// <summary>The lease of a value that another program wrote may have other keys, so it is left alone.</summary>
+    private static LeaseId LeaseOf(KvEntry? stored) => stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
+
+    private static TimeSpan? Capped(TimeSpan? life) => life > LeaseMax ? LeaseMax : life;
+
+    private static KvBytes Encode(string key)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return StrictUtf8.GetBytes(key);
+    }
+}

@@ -1,0 +1,50 @@
+using Aspire.Hosting;
+using Aspire.Hosting.ApplicationModel;
+using KvStore.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+
+namespace KvStore.Integrations.Tests;
+
+public sealed class AspireTests : ApplicationFixture
+{
+    private readonly HostApplicationBuilder _service = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+
+    /// <summary>The test server stands in for the container. A test in tests/machines runs the real one.</summary>
+    [Fact]
+    public async Task Resource_ItsConnectionString_GivesTheServiceAHealthyClient()
+    {
+        var kv = DistributedApplication.CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true }).AddKvStore("kv").WithDataVolume("data").Resource;
+        var endpoint = kv.Annotations.OfType<EndpointAnnotation>().Single();
+        endpoint.AllocatedEndpoint = new AllocatedEndpoint(endpoint, "127.0.0.1", new Uri(Server.Endpoint).Port);
+        _service.Configuration["ConnectionStrings:kv"] = await kv.ConnectionStringExpression.GetValueAsync(default);
+        _service.AddKvStoreClient("kv").AddKvStoreClient("kv");
+        _service.Services.PostConfigure<HealthCheckServiceOptions>(checks => checks.Registrations.Single().Timeout = Patience);
+        using var host = _service.Build();
+
+        (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["KvStore.Client"].Status.Should().Be(HealthStatus.Healthy);
+        endpoint.TargetPort.Should().Be(2379);
+        kv.Annotations.OfType<ContainerMountAnnotation>().Single().Target.Should().Be("/var/lib/kvstore");
+    }
+
+    [Fact]
+    public void KeyedClient_SettingsOfItsConnection_OverrideTheCommonOnes()
+    {
+        _service.Configuration["ConnectionStrings:kv"] = $"{Server.Endpoint}, {Server.Endpoint}";
+        _service.Configuration["Aspire:KvStore:Client:User"] = "common";
+        _service.Configuration["Aspire:KvStore:Client:CallTimeout"] = "00:00:03";
+        _service.Configuration["Aspire:KvStore:Client:kv:User"] = "own";
+        _service.Configuration["Aspire:KvStore:Client:kv:DisableHealthChecks"] = "true";
+        _service.AddKeyedKvStoreClient("kv", read => read with { Password = "secret" });
+        using var host = _service.Build();
+
+        var options = host.Services.GetRequiredKeyedService<IKvClient>("kv").Options;
+        (options.Endpoints.Count, options.User, options.Password, options.CallTimeout).Should().Be((2, "own", "secret", TimeSpan.FromSeconds(3)));
+        host.Services.GetService<HealthCheckService>().Should().BeNull();
+    }
+
+    [Fact]
+    public void Client_NoConnectionString_SaysWhatToSet() =>
+        Invoking(() => _service.AddKvStoreClient("kv")).Should().Throw<InvalidOperationException>().WithMessage("*ConnectionStrings:kv*");
+}

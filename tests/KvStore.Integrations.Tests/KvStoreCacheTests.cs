@@ -1,0 +1,142 @@
+using System.Buffers;
+using KvStore.Client;
+using KvStore.Grpc;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace KvStore.Integrations.Tests;
+
+public sealed class KvStoreCacheTests : ApplicationFixture
+{
+    private static DistributedCacheEntryOptions Sliding => new() { SlidingExpiration = TimeSpan.FromSeconds(60) };
+
+    private IDistributedCache Cache => field ??= NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache()).GetRequiredService<IDistributedCache>();
+
+    [Fact]
+    public async Task Sliding_ReadOrRefreshed_LivesOnWithoutNewRevisions()
+    {
+        await Cache.SetStringAsync("key", "value", Sliding);
+        (await ReadAfterAsync(59)).Should().Be("value");
+        await Server.AdvanceAsync(TimeSpan.FromSeconds(59));
+        await Cache.RefreshAsync("key");
+        (await ReadAfterAsync(59)).Should().Be("value");
+        (await Client.Kv.GetAsync("cache/key"))!.Version.Should().Be(1);
+        (await ReadAfterAsync(60)).Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Sliding_WithDeadline_EndsThereAndIsDeletedLater()
+    {
+        await Cache.SetStringAsync("key", "value", Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow().AddSeconds(100)));
+        (await ReadAfterAsync(50), await ReadAfterAsync(49), await ReadAfterAsync(1), await ReadAfterAsync(59)).Should().Be(("value", "value", null, null));
+        (await Client.Kv.CountAsync(KeyRange.All)).Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData(0.5)]
+    [InlineData(100)]
+    public async Task Absolute_AcrossARestart_EndsOnTime(double seconds)
+    {
+        await Cache.SetStringAsync("key", "value", new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(seconds) });
+        await Server.RestartAsync();
+        (await ReadAfterAsync(seconds - 0.25), await ReadAfterAsync(0.25), await ReadAfterAsync(3)).Should().Be(("value", null, null));
+        (await Client.Kv.CountAsync(KeyRange.All)).Should().Be(0);
+    }
+
+    [Fact]
+    public async Task Set_NoOrEndlessExpiry_ReplacesTheOldExpiry()
+    {
+        foreach (var options in new DistributedCacheEntryOptions[] { new(), new() { SlidingExpiration = TimeSpan.MaxValue }, new() { AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue } })
+        {
+            await Cache.SetStringAsync("key", "old", Sliding);
+            await Cache.SetStringAsync("key", "", options);
+            (await ReadAfterAsync(1e8)).Should().BeEmpty();
+        }
+    }
+
+    [Fact]
+    public async Task Set_ManyAtOnce_NeverMissesAndLeavesNoLease()
+    {
+        var cache = Cache;
+        var read = await Task.WhenAll(Enumerable.Range(0, 30).Select(async _ =>
+        {
+            await cache.SetStringAsync("key", "value", Sliding);
+            return await cache.GetStringAsync("key");
+        }));
+        read.Should().AllBe("value");
+        (await Client.Lease.ListAsync()).Leases.Should().ContainSingle();
+        await cache.RemoveAsync("key");
+        (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task Set_BadInput_IsRefusedAndChangesNothing()
+    {
+        await Cache.SetStringAsync("key", "old");
+        await Awaiting(() => Cache.SetAsync("key", new byte[1_600_000], Sliding)).Should().ThrowAsync<GrpcException>().WithMessage("*too large*");
+        await Awaiting(() => Cache.SetAsync("key", [], Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow()))).Should().ThrowAsync<ArgumentOutOfRangeException>();
+        await Awaiting(() => Cache.SetAsync("\ud800", [], Sliding)).Should().ThrowAsync<ArgumentException>();
+        await Awaiting(() => Cache.SetAsync("key", [], Sliding, new CancellationToken(canceled: true))).Should().ThrowAsync<OperationCanceledException>();
+        (await Cache.GetStringAsync("key")).Should().Be("old");
+        (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task ValueOfAnotherProgram_IsAMissAndKeepsItsLease()
+    {
+        var lease = await Client.Lease.GrantAsync(Patience);
+        await Client.Kv.PutAsync("cache/key", "not written by the cache", new PutOptions { Lease = lease });
+        (await Cache.GetAsync("key")).Should().BeNull();
+        await Cache.SetStringAsync("key", "value");
+        (await Client.Lease.TimeToLiveAsync(lease)).Should().NotBeNull();
+    }
+
+    [Fact]
+    public void SynchronousMethods_KeyedClientAndPrefix_Work()
+    {
+        using var instance = new ServiceCollection().AddKeyedKvClient("second", Client.Options).AddKvStoreCache("other/", "second").BuildServiceProvider();
+        var cache = (IBufferDistributedCache)instance.GetRequiredService<IDistributedCache>();
+        var read = new ArrayBufferWriter<byte>();
+        cache.Set("key", new ReadOnlySequence<byte>([0, 255]), Sliding);
+        cache.Refresh("key");
+        cache.TryGet("key", read).Should().BeTrue();
+        read.WrittenSpan.ToArray().Should().Equal(0, 255);
+        Cache.Get("key").Should().BeNull();
+        cache.Remove("key");
+        cache.Get("key").Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Hybrid_SeveralInstances_ShareValuesAndTags()
+    {
+        var onlyRead = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCacheWrite };
+        ValueTask<string?> ReadAsync() => Hybrid().GetOrCreateAsync<string?>("key", _ => default, onlyRead, ["tag"]);
+
+        await Hybrid().SetAsync("key", "value", tags: ["tag"]);
+        await UntilWrittenAsync("cache/key", 1);
+        // An instance counts a tag as removed if its read takes some seconds, so a busy machine may need another attempt.
+        (await ReadAsync() ?? await ReadAsync() ?? await ReadAsync()).Should().Be("value");
+        await Server.AdvanceAsync(TimeSpan.FromSeconds(1));
+        await Hybrid().RemoveByTagAsync("tag");
+        (await ReadAsync()).Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Outage_TheCacheThrowsAndTheHybridCacheCallsItsFactory()
+    {
+        await Server.StopAsync();
+        var cache = NewInstance(services => services.AddKvStoreCache(), Impatience).GetRequiredService<IDistributedCache>();
+        await Awaiting(() => cache.GetAsync("key")).Should().ThrowAsync<GrpcException>();
+        (await Hybrid(Impatience).GetOrCreateAsync("key", _ => ValueTask.FromResult("made"))).Should().Be("made");
+    }
+
+    private HybridCache Hybrid(TimeSpan? callTimeout = null) =>
+        NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache().AddHybridCache(), callTimeout).GetRequiredService<HybridCache>();
+
+    private async Task<string?> ReadAfterAsync(double seconds)
+    {
+        await Server.AdvanceAsync(TimeSpan.FromSeconds(seconds));
+        return await Cache.GetStringAsync("key");
+    }
+}
