@@ -27,7 +27,7 @@ public sealed class SrvDiscoveryTests : IDisposable
     public async Task Records_ByUdp_AreRead()
     {
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380), ("b.example.com", 7));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380), new SrvRecord("b.example.com", 7));
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1), new SrvRecord("b.example.com", 7, Priority: 1, Weight: 1));
     }
 
     [Fact]
@@ -35,7 +35,7 @@ public sealed class SrvDiscoveryTests : IDisposable
     {
         _names.CutsDatagrams = true;
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380));
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1));
     }
 
     [Fact]
@@ -98,7 +98,7 @@ public sealed class SrvDiscoveryTests : IDisposable
         using var refusing = new NameServer { RefusedFirst = int.MaxValue };
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 1));
         var lookup = new DnsServiceLookup([refusing.Endpoint, _names.Endpoint]);
-        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 1));
+        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 1, Priority: 1, Weight: 1));
         (refusing.Asked, _names.Asked).Should().Be((1, 1));
     }
 

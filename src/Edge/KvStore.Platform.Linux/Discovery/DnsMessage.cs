@@ -94,7 +94,7 @@ public static class DnsMessage
             {
                 var port = BinaryPrimitives.ReadUInt16BigEndian(message[(data + 4)..]);
                 ReadName(message, data + 6, out var target);
-                records.Add(new SrvRecord(target, port));
+                records.Add(new SrvRecord(target, port, BinaryPrimitives.ReadUInt16BigEndian(message[data..]), BinaryPrimitives.ReadUInt16BigEndian(message[(data + 2)..])));
             }
             else if (type == TypePointer)
             {

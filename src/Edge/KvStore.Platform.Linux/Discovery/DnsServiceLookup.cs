@@ -127,4 +127,4 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
 /// An answer of DNS for a service (RFC 2782): its host and port. The priority and weight are not needed for members of a cluster. For the
 /// name of an address, the port is 0.
 /// </summary>
-public readonly record struct SrvRecord(string Target, int Port);
+public readonly record struct SrvRecord(string Target, int Port, int Priority = 0, int Weight = 0);
