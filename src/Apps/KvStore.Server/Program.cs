@@ -3,7 +3,7 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the settings, runs the member, and returns the exit code for the supervisor.</summary>
+/// <summary>Reads the settings, runs the member or a proxy, and returns the exit code for the supervisor.</summary>
 internal static class Program
 {
     public static async Task<int> Main(string[] arguments)
@@ -12,6 +12,9 @@ internal static class Program
         OpenFiles.RaiseLimit();
         try
         {
+            if (arguments is [(ProxyProcess.Gateway or ProxyProcess.GrpcProxy) and var proxy, .. var words])
+                return ProxyHelp.IsAskedFor(words) ? Print(output => ProxyHelp.Write(proxy, output)) : await ProxyProcess.RunAsync(proxy, words).ConfigureAwait(false);
+
             var commandLine = ServerCommandLine.Read(arguments);
             switch (commandLine.Action)
             {

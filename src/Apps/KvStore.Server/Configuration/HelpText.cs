@@ -22,6 +22,10 @@ internal static class HelpText
         output.WriteLine("  kvstore [flags]");
         output.WriteLine("    Start a member of a cluster.");
         output.WriteLine();
+        ProxyHelp.WriteUsage(ProxyProcess.Gateway, output);
+        output.WriteLine();
+        ProxyHelp.WriteUsage(ProxyProcess.GrpcProxy, output);
+        output.WriteLine();
         output.WriteLine("  kvstore --version");
         output.WriteLine("    Show the version.");
         output.WriteLine();
@@ -31,7 +35,7 @@ internal static class HelpText
         WriteGroup("Flags of etcd that have no effect in KvStore or are not supported", ServerOptions.Flags.All.Where(static flag => flag.Effect != FlagEffect.Effective), output);
     }
 
-    private static void WriteGroup(string title, IEnumerable<ServerFlag> flags, TextWriter output)
+    public static void WriteGroup(string title, IEnumerable<ServerFlag> flags, TextWriter output)
     {
         output.WriteLine();
         output.WriteLine(title + ":");

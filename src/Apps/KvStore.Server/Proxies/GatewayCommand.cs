@@ -1,0 +1,59 @@
+using System.Net;
+using System.Net.Sockets;
+using KvStore.Platform.Linux;
+using KvStore.Proxy;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Serilog;
+using static KvStore.Server.GatewayFlags;
+
+namespace KvStore.Server;
+
+/// <summary>`kvstore gateway start`.</summary>
+internal sealed class GatewayCommand : IProxyCommand
+{
+    private readonly ProxyCommandLine _line;
+    private readonly ProxyAddresses _addresses;
+
+    public GatewayCommand(ProxyCommandLine line)
+    {
+        _line = line;
+        _addresses = new ProxyAddresses(line, Addresses, usesTls: false);
+        line.WarnUnless(_addresses.UsesDns && !line.Get(Addresses.InsecureDiscovery), "without --discovery-srv, or with --insecure-discovery", TrustedCaFile);
+    }
+
+    public ServerOptions Hosting { get; } = ProxyProcess.ReadAsMember([]);
+
+    public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop)
+    {
+        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(TrustedCaFile), logger, stop).ConfigureAwait(false);
+        if (targets.Find(static target => target.Endpoint.SocketPath is not null) is { } unix)
+            throw new StartException($"the endpoint {unix.Endpoint.Text} is a unix socket; give a host and a port");
+        var gateway = new TcpGateway(new TcpGatewayOptions
+        {
+            Targets = targets,
+            RetryDelay = _line.Get(RetryDelay),
+            ConnectionsMax = DescriptorBudget.Of(logger).Clients.Max / 2,
+            OnDeactivated = (target, error) => logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", error)),
+            OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),
+            OnRefused = reason => logger.Warn("closing new connections", ("error", reason)),
+        });
+        using var listener = Listen(_addresses.Listen);
+        logger.Info("ready to proxy client requests", ("address", listener.LocalEndPoint!.ToString()), ("endpoints", string.Join(',', targets.Select(static target => target.Endpoint.Text))));
+        onReady();
+        await gateway.RunAsync(listener, stop).ConfigureAwait(false);
+    }
+
+    private static Socket Listen(IPEndPoint address)
+    {
+        try
+        {
+            var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+            socket.Listen();
+            return socket;
+        }
+        catch (SocketException failure)
+        {
+            throw new StartException($"--listen-addr: cannot listen on {address}: {failure.Message}", failure);
+        }
+    }
+}

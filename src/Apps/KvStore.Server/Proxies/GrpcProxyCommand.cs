@@ -1,0 +1,104 @@
+using System.Security.Cryptography;
+using KvStore.Grpc.Server;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+using KvStore.Proxy;
+using Microsoft.AspNetCore.Builder;
+using Serilog;
+using static KvStore.Server.GrpcProxyFlags;
+
+namespace KvStore.Server;
+
+/// <summary>`kvstore grpc-proxy start`.</summary>
+internal sealed class GrpcProxyCommand : IProxyCommand
+{
+    /// <summary>As in etcd's proxy. So a request a little above --max-send-bytes gets the error that names that limit.</summary>
+    private const int ReceiveBytesMin = 4 * 1024 * 1024;
+
+    private readonly ProxyCommandLine _line;
+    private readonly ProxyAddresses _addresses;
+
+    public GrpcProxyCommand(ProxyCommandLine line)
+    {
+        GrpcProxySettings.Check(line);
+        _line = line;
+        _addresses = new ProxyAddresses(line, Addresses, GrpcProxySettings.DialsWithTls(line));
+        Hosting = GrpcProxySettings.ReadHosting(line, _addresses.Listen);
+    }
+
+    public ServerOptions Hosting { get; }
+
+    public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop) =>
+        await ServeAsync(await PrepareAsync(logger, stop).ConfigureAwait(false), logger, onReady, stop).ConfigureAwait(false);
+
+    /// <summary>Finds the endpoints and reads the certificates.</summary>
+    public async Task<GrpcProxyOptions> PrepareAsync(ILogger logger, CancellationToken stop)
+    {
+        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(CaCert), logger, stop).ConfigureAwait(false);
+        try
+        {
+            SelfSignedCertificates.Prepare(Hosting, logger, TimeProvider.System);
+        }
+        catch (Exception failure) when (failure is StorageException or IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            throw new StartException($"--auto-tls: cannot use {Hosting.ClientTls.Certificate}: {failure.Message}", failure);
+        }
+
+        TlsSetup.Check(Hosting, logger);
+        return GrpcProxySettings.ReadProxy(_line, [.. targets.Select(static target => target.Endpoint)], logger);
+    }
+
+    public async Task ServeAsync(GrpcProxyOptions options, ILogger logger, Action onReady, CancellationToken stop)
+    {
+        var descriptors = DescriptorBudget.Of(logger);
+        using var sockets = new ListenSockets(sharesPorts: false);
+        sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
+        sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
+        var proxy = new GrpcProxy(options);
+        var pages = new ProxyPages(proxy);
+        var open = new List<WebApplication>();
+        try
+        {
+            open.Add(await Listeners.StartAsync(
+                sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
+                pipeline => pipeline.UseGrpc(proxy.Table, CallRules(proxy, options, logger)).Run(pages.AnswerAsync), descriptors.Clients).ConfigureAwait(false));
+            if (Hosting.ListenMetrics.Count > 0)
+            {
+                open.Add(await Listeners.StartAsync(
+                    sockets, Hosting.ListenMetrics, MetricsAddr.Name, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger), logger,
+                    pipeline => pipeline.Run(pages.AnswerAsync), descriptors.Metrics).ConfigureAwait(false));
+            }
+
+            proxy.Start();
+            logger.Info("started gRPC proxy", ("address", _addresses.Listen.ToString()), ("endpoints", string.Join(',', options.Endpoints.Select(static endpoint => endpoint.Text))));
+            onReady();
+            await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+        finally
+        {
+            proxy.Stop();
+            await Task.WhenAll(open.Select(static listener => listener.StopAsync(CancellationToken.None))).ConfigureAwait(false);
+            foreach (var listener in open)
+                await listener.DisposeAsync().ConfigureAwait(false);
+            await proxy.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    private GrpcKestrelOptions Limits() => new()
+    {
+        ClientPingTimeMin = Hosting.ClientPingTimeMin,
+        KeepAliveInterval = Hosting.KeepAliveInterval,
+        KeepAliveTimeout = Hosting.KeepAliveTimeout,
+        StreamsPerConnectionMax = (int)Math.Min(Hosting.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
+    };
+
+    private GrpcMiddlewareOptions CallRules(GrpcProxy proxy, GrpcProxyOptions options, ILogger logger) => new()
+    {
+        ReceiveBytesMax = Math.Max(options.Channel.SendBytesMax, ReceiveBytesMin),
+        Stopping = proxy.Stopping,
+        OnFinished = _line.Get(LogCalls)
+            ? (call, status) => logger.Info("finished call", ("method", call.Method.Path), ("remote-addr", call.RemoteEndPoint?.ToString()), ("code", status.Code.ToString()), ("took", call.Elapsed))
+            : null,
+        OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
+    };
+}

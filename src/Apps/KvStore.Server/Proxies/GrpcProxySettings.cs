@@ -1,0 +1,104 @@
+using System.Net;
+using KvStore.Grpc.Client;
+using KvStore.Proxy;
+using Serilog;
+using static KvStore.Server.GrpcProxyFlags;
+
+namespace KvStore.Server;
+
+/// <summary>Checks the flags of `grpc-proxy start`, and turns them into options.</summary>
+internal static class GrpcProxySettings
+{
+    /// <summary>The longest lease that members grant.</summary>
+    private const long TtlSecondsMax = 9_000_000_000;
+
+    // The values of etcd's client.
+    private const int SendBytesDefault = 2 * 1024 * 1024;
+    private static readonly TimeSpan _pingTimeMin = TimeSpan.FromSeconds(10);
+
+    public static void Check(ProxyCommandLine line)
+    {
+        var registers = line.Get(ResolverPrefix).Length > 0;
+        if (registers && line.Get(ResolverTtl) is < 1 or > TtlSecondsMax)
+            throw new ConfigurationException($"invalid resolver-ttl {line.Get(ResolverTtl)}");
+        if (!registers && line.Get(ResolverTtl) != 0)
+            throw new ConfigurationException("invalid resolver-prefix \"\"");
+        if (registers && line.Get(AdvertiseClientUrl).Length == 0)
+            throw new ConfigurationException("invalid advertise-client-url \"\"");
+        if (line.FileOf(Cert) is null != line.FileOf(Key) is null)
+            throw new ConfigurationException("--cert and --key must both be present or both absent");
+        if (line.Get(SkipVerify))
+            line.Warnings.Add("--insecure-skip-tls-verify: the certificates of members are not verified; use it only for tests");
+        line.WarnUnless(line.Get(DialKeepaliveTime) > TimeSpan.Zero, "without --dial-keepalive-time", DialKeepaliveTimeout);
+    }
+
+    public static ServerOptions ReadHosting(ProxyCommandLine line, IPEndPoint listen)
+    {
+        var hasFiles = (line.FileOf(CertFile) ?? line.FileOf(KeyFile)) is not null;
+        var usesTls = hasFiles || line.Get(AutoTls);
+        var metrics = line.Get(MetricsAddr) is { Length: > 0 } url ? ServerUrl.Parse(MetricsAddr.Name, url) : null;
+        if (!usesTls && line.FileOf(TrustedCaFile) is not null)
+            throw new ConfigurationException("--trusted-ca-file needs --cert-file and --key-file, or --auto-tls");
+        if (!usesTls && metrics is { IsTls: true })
+            throw new ConfigurationException("--metrics-addr with TLS needs --cert-file and --key-file, or --auto-tls");
+        line.WarnUnless(usesTls, "without --cert-file or --auto-tls", ListenCipherSuites, TlsMinVersion, TlsMaxVersion);
+        line.WarnUnless(!hasFiles, "with --cert-file", AutoTls);
+        line.WarnUnless(usesTls && !hasFiles, "without a self-signed certificate", DataDir, SelfSignedValidity);
+        line.WarnUnless(line.FileOf(TrustedCaFile) is not null, "without --trusted-ca-file", ClientCrlFile);
+
+        var values = Clients.Flags.Where(flag => line.IsSet(flag) || flag == DataDir).ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
+        values["listen-client-urls"] = values["advertise-client-urls"] = $"{(usesTls ? "https" : "http")}://{listen}";
+        values["log-level"] = line.Get(Debug) ? "debug" : "info";
+        var hosting = ProxyProcess.ReadAsMember(values);
+        var folder = Path.Combine(hosting.DataDirectory, "fixtures", "proxy");
+        return hosting with
+        {
+            ListenMetrics = metrics is null ? [] : [metrics],
+            ClientTls = hosting.ClientTls.IsSelfSigned ? hosting.ClientTls with { Certificate = Path.Combine(folder, "cert.pem"), Key = Path.Combine(folder, "key.pem") } : hosting.ClientTls,
+        };
+    }
+
+    public static bool DialsWithTls(ProxyCommandLine line) => (line.FileOf(CaCert) ?? line.FileOf(Cert)) is not null || line.Get(SkipVerify);
+
+    /// <exception cref="StartException">The certificate cannot be used.</exception>
+    public static GrpcProxyOptions ReadProxy(ProxyCommandLine line, IReadOnlyList<EndpointName> endpoints, ILogger logger) => new()
+    {
+        Endpoints = endpoints,
+        Channel = new GrpcChannelOptions
+        {
+            Tls = DialsWithTls(line) ? ReadTls(line, endpoints, logger) : null,
+            SendBytesMax = SizeOr(line.Get(MaxSendBytes), SendBytesDefault),
+            ReceiveBytesMax = SizeOr(line.Get(MaxRecvBytes), int.MaxValue),
+            KeepAliveTime = line.Get(DialKeepaliveTime) is { Ticks: > 0 } silence ? (silence > _pingTimeMin ? silence : _pingTimeMin) : null,
+            KeepAliveTimeout = line.Get(DialKeepaliveTimeout) is { Ticks: > 0 } timeout ? timeout : new GrpcChannelOptions().KeepAliveTimeout,
+            OnTrace = line.Get(Debug) ? trace => logger.DebugEvent("connection to members", ("event", trace)) : null,
+        },
+        OnWarning = (message, error) => logger.Warn(message, ("error", error)),
+        Namespace = line.Get(Namespace),
+        AdvertisedUrl = line.Get(AdvertiseClientUrl),
+        ResolverPrefix = line.Get(ResolverPrefix),
+        ResolverTtlSeconds = line.Get(ResolverTtl),
+        SyncInterval = line.Get(SyncInterval),
+        OrdersReads = line.Get(Ordering),
+    };
+
+    private static TlsClientOptions ReadTls(ProxyCommandLine line, IReadOnlyList<EndpointName> endpoints, ILogger logger)
+    {
+        var tls = new TlsClientOptions
+        {
+            CaFile = line.FileOf(CaCert),
+            CertificateFile = line.FileOf(Cert),
+            KeyFile = line.FileOf(Key),
+            InsecureSkipVerify = line.Get(SkipVerify),
+            OnUnreadable = exception => logger.Warn("cannot load the new certificate files; still using the old ones", ("error", exception.Message)),
+        };
+        foreach (var clear in endpoints.Where(static endpoint => !endpoint.IsTls))
+            logger.Warn("the endpoint has no TLS; --cacert and --cert have no effect on it", ("endpoint", clear.Text));
+        ProxyAddresses.ReadCertificates(new Grpc.TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
+        return new OwnCertificate(tls).Name() is { Length: > 0 } name
+            ? throw new StartException($"cert has non empty Common Name ({name}): {tls.CertificateFile}; every client would be that user, so use a certificate without a common name")
+            : tls;
+    }
+
+    private static int SizeOr(long bytes, int standard) => bytes > 0 ? (int)Math.Min(bytes, int.MaxValue) : standard;
+}

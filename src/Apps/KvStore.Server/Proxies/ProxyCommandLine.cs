@@ -1,0 +1,60 @@
+using System.CommandLine;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// The flags after `gateway start` or `grpc-proxy start`. etcd reads these by other rules than a member's: a flag has two dashes, a repeated
+/// list grows, and environment variables do not count.
+/// </summary>
+internal sealed class ProxyCommandLine
+{
+    private readonly Dictionary<string, string> _values = new(StringComparer.Ordinal);
+    private readonly FlagSet _flags;
+    private readonly ParseResult _parsed;
+
+    /// <exception cref="ConfigurationException">A flag is unknown, has an invalid value, or is not supported.</exception>
+    public ProxyCommandLine(FlagSet flags, IEnumerable<string> arguments)
+    {
+        _flags = flags;
+        var words = new Queue<string>(arguments);
+        while (words.TryDequeue(out var word))
+        {
+            var parts = word.Split('=', 2);
+            var flag = flags.All.FirstOrDefault(known => known.Option.Name == parts[0])
+                ?? throw new ConfigurationException(word.StartsWith('-') ? $"unknown flag: {parts[0]}" : $"unexpected argument \"{word}\"");
+            var value = parts.Length == 2 ? parts[1]
+                : flag is ServerFlag<bool> ? "true"
+                : words.TryDequeue(out var next) ? next : throw new ConfigurationException($"flag needs an argument: {word}");
+            _values[flag.Name] = flag is ServerFlag<string[]> && IsSet(flag) ? $"{TextOf(flag)},{value}" : value;
+            if (flags.Parse([new(flag.Name, value)]).Errors.Count > 0)
+                throw Invalid(flag, FlagValue.NoValue);
+            if (flag.Effect == FlagEffect.Refused && value != flag.Default)
+                throw new ConfigurationException($"--{flag.Name} is not supported: {flag.Note}");
+        }
+
+        _parsed = flags.Parse(_values);
+        Warnings = [.. Given.Where(static flag => flag.Effect == FlagEffect.Inert).Select(static flag => $"--{flag.Name} has no effect: {flag.Note}")];
+    }
+
+    public List<string> Warnings { get; }
+
+    public IEnumerable<ServerFlag> Given => _flags.All.Where(IsSet);
+
+    public bool IsSet(ServerFlag flag) => _values.ContainsKey(flag.Name);
+
+    public T Get<T>(ServerFlag<T> flag) => _parsed.GetValue(flag.Option)!;
+
+    public string TextOf(ServerFlag flag) => _values.GetValueOrDefault(flag.Name, flag.Default);
+
+    /// <summary>Null for an empty value.</summary>
+    public string? FileOf(ServerFlag<string> flag) => Get(flag) is { Length: > 0 } path ? path : null;
+
+    public ConfigurationException Invalid(ServerFlag flag, string reason) => new($"invalid argument \"{TextOf(flag)}\" for \"--{flag.Name}\" flag: {reason}");
+
+    /// <summary>Warns of flags that need another flag.</summary>
+    public void WarnUnless(bool isMet, string condition, params ServerFlag[] flags)
+    {
+        if (!isMet)
+            Warnings.AddRange(flags.Where(IsSet).Select(flag => $"--{flag.Name} has no effect {condition}"));
+    }
+}

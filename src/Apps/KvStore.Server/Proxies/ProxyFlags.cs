@@ -1,0 +1,76 @@
+namespace KvStore.Server;
+
+/// <summary>The flags that both proxies have: where to listen, and where the cluster is.</summary>
+internal sealed class AddressFlags(FlagGroup group)
+{
+    public ServerFlag<string> ListenAddr { get; } = group.Text("listen-addr", "127.0.0.1:23790", "Host and port to listen on.");
+
+    public ServerFlag<string[]> Endpoints { get; } = group.List("endpoints", "127.0.0.1:2379", "Client addresses of the members, separated by commas.");
+
+    public ServerFlag<string> DiscoverySrv { get; } = group.Text("discovery-srv", "", "DNS domain whose SRV records list the endpoints.");
+
+    public ServerFlag<string> DiscoverySrvName { get; } = group.Text("discovery-srv-name", "", "Suffix of the SRV service name, if the domain has several clusters.");
+
+    public ServerFlag<bool> InsecureDiscovery { get; } = group.Bool("insecure-discovery", "false", "Use discovered endpoints that have no certificate for the domain, too.");
+}
+
+/// <summary>The flags of `gateway start`.</summary>
+internal static class GatewayFlags
+{
+    public static readonly FlagSet Flags = new();
+
+    private static readonly FlagGroup All = Flags.Group("Flags");
+    public static readonly AddressFlags Addresses = new(All);
+    public static readonly ServerFlag<string> TrustedCaFile = All.Text("trusted-ca-file", "", "CA file (PEM) to verify discovered endpoints. Empty: the system's CAs.");
+    public static readonly ServerFlag<TimeSpan> RetryDelay = All.Duration("retry-delay", "1m0s", "How long an endpoint that failed is tried only after all others.");
+}
+
+/// <summary>The flags of `grpc-proxy start`.</summary>
+internal static class GrpcProxyFlags
+{
+    public static readonly FlagSet Flags = new();
+
+    private static readonly FlagGroup General = Flags.Group("Proxy");
+    public static readonly AddressFlags Addresses = new(General);
+    public static readonly ServerFlag<string> Namespace = General.Text("namespace", "", "Prefix to add to all keys. Clients do not see it.");
+    public static readonly ServerFlag<string> AdvertiseClientUrl = General.Text("advertise-client-url", "127.0.0.1:23790", "Address of the proxy in the member list. Empty: list the cluster's members.");
+    public static readonly ServerFlag<string> ResolverPrefix = General.Text("resolver-prefix", "", "Register the proxy under this key prefix. The member list shows all proxies with the same prefix.");
+    public static readonly ServerFlag<long> ResolverTtl = General.Int("resolver-ttl", "0", "Time to live of the registration, in seconds.");
+    public static readonly ServerFlag<bool> Ordering = General.Bool("experimental-serializable-ordering", "false", "Never answer a serializable read with a lower revision than an earlier read or write.");
+    public static readonly ServerFlag<string> LeasingPrefix = General.Text("experimental-leasing-prefix", "", "Prefix for the ownership of keys.", refused: "linearizable reads always go to a member; remove the flag");
+
+    private static readonly FlagGroup Members = Flags.Group("Connections to members");
+    public static readonly ServerFlag<string> CaCert = Members.Text("cacert", "", "CA file (PEM) to verify members. Empty: the system's CAs.");
+    public static readonly ServerFlag<string> Cert = Members.Text("cert", "", "Certificate (PEM) that the proxy shows to members. It must have no common name.");
+    public static readonly ServerFlag<string> Key = Members.Text("key", "", "Key (PEM) for --cert.");
+    public static readonly ServerFlag<bool> SkipVerify = Members.Bool("insecure-skip-tls-verify", "false", "Unsafe: accept any certificate of a member.");
+    public static readonly ServerFlag<TimeSpan> SyncInterval = Members.Duration("endpoints-auto-sync-interval", "0s", "How often to replace the endpoints by the members' client URLs. 0: never.");
+    public static readonly ServerFlag<TimeSpan> DialKeepaliveTime = Members.Duration("dial-keepalive-time", "0s", "Ping a member after this time without data, at least 10s. 0: never.");
+    public static readonly ServerFlag<TimeSpan> DialKeepaliveTimeout = Members.Duration("dial-keepalive-timeout", "20s", "Close the connection if a member does not answer a ping in this time.");
+    public static readonly ServerFlag<bool> PermitWithoutStream = Members.Bool("permit-without-stream", "false", "Ping without open calls, too.", inert: "members close connections that ping without open calls");
+    public static readonly ServerFlag<long> MaxSendBytes = Members.Int("max-send-bytes", "1572864", "Maximum size of a request to a member. 0: 2 MiB.");
+    public static readonly ServerFlag<long> MaxRecvBytes = Members.Int("max-recv-bytes", "2147483647", "Maximum size of an answer of a member. 0: no limit.");
+
+    /// <summary>A member has the same flags, and its code reads them.</summary>
+    public static readonly FlagGroup Clients = Flags.Group("Connections of clients");
+    public static readonly ServerFlag<string> CertFile = Clients.Text("cert-file", "", "Certificate (PEM) that the proxy shows to clients. Turns TLS on.");
+    public static readonly ServerFlag<string> KeyFile = Clients.Text("key-file", "", "Key (PEM) for --cert-file.");
+    public static readonly ServerFlag<string> TrustedCaFile = Clients.Text("trusted-ca-file", "", "CA file (PEM) for client certificates. Setting it makes client certificates required.");
+    public static readonly ServerFlag<string> ClientCrlFile = Clients.Text("client-crl-file", "", "Revocation list for client certificates.");
+    public static readonly ServerFlag<bool> AutoTls = Clients.Bool("auto-tls", "false", "Turn TLS on with a self-signed certificate.");
+    public static readonly ServerFlag<string> DataDir = Clients.Text("data-dir", "default.proxy", "Directory for the self-signed certificate.");
+    public static readonly ServerFlag<ulong> SelfSignedValidity = Clients.Uint("self-signed-cert-validity", "1", "How many years the self-signed certificate is valid.");
+    public static readonly ServerFlag<string[]> ListenCipherSuites = Clients.List("listen-cipher-suites", "", "Cipher suites for TLS 1.2, separated by commas. Empty: the system's.");
+    public static readonly ServerFlag<string> TlsMinVersion = Clients.Text("tls-min-version", "TLS1.2", "Minimum TLS version: TLS1.2 or TLS1.3.");
+    public static readonly ServerFlag<string> TlsMaxVersion = Clients.Text("tls-max-version", "", "Maximum TLS version: TLS1.2 or TLS1.3. Empty: the newest.");
+    public static readonly ServerFlag<TimeSpan> KeepaliveMinTime = Clients.Duration("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings. Clients that ping more often are disconnected.");
+    public static readonly ServerFlag<TimeSpan> KeepaliveInterval = Clients.Duration("grpc-keepalive-interval", "2h0m0s", "Ping a client after this time without data.");
+    public static readonly ServerFlag<TimeSpan> KeepaliveTimeout = Clients.Duration("grpc-keepalive-timeout", "20s", "Close the connection if a client does not answer a ping in this time.");
+    public static readonly ServerFlag<ulong> MaxStreams = Clients.Uint("max-concurrent-streams", "4294967295", "Maximum number of open calls on a connection. KvStore allows at most 4096.");
+
+    private static readonly FlagGroup Monitoring = Flags.Group("Monitoring");
+    public static readonly ServerFlag<string> MetricsAddr = Monitoring.Text("metrics-addr", "", "Further URL that serves only metrics and health, such as http://127.0.0.1:23791.");
+    public static readonly ServerFlag<bool> Debug = Monitoring.Bool("debug", "false", "Log each connection and each call to a member.");
+    public static readonly ServerFlag<bool> LogCalls = Monitoring.Bool("experimental-enable-grpc-logging", "false", "Log each call of a client, without its keys and values.");
+    public static readonly ServerFlag<bool> EnablePprof = Monitoring.Bool("enable-pprof", "false", "Serve Go's profiles.", inert: "KvStore is not written in Go");
+}

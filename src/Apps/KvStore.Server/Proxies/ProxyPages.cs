@@ -1,0 +1,51 @@
+using System.Text.Json.Nodes;
+using KvStore.Api;
+using KvStore.Grpc;
+using KvStore.Proxy;
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Server;
+
+/// <summary>The HTTP paths of the gRPC proxy. As in etcd, /metrics shows a member, and /proxy/metrics the proxy.</summary>
+internal sealed class ProxyPages(GrpcProxy proxy)
+{
+    private const string Text = "text/plain; charset=utf-8";
+    private const string Metrics = "text/plain; version=0.0.4; charset=utf-8";
+
+    public async Task AnswerAsync(HttpContext http)
+    {
+        (http.Response.StatusCode, http.Response.ContentType, var body) = http.Request.Path.Value switch
+        {
+            not ("/health" or "/proxy/health" or "/metrics" or "/proxy/metrics") => (StatusCodes.Status404NotFound, Text, "404 page not found\n"),
+            _ when !HttpMethods.IsGet(http.Request.Method) => (StatusCodes.Status405MethodNotAllowed, Text, "Method Not Allowed\n"),
+            "/proxy/metrics" => (StatusCodes.Status200OK, Metrics, OwnMetrics()),
+            "/metrics" => await proxy.Monitoring.ReadMemberMetricsAsync(http.RequestAborted).ConfigureAwait(false) is { } page
+                ? (StatusCodes.Status200OK, Metrics, page)
+                : (StatusCodes.Status500InternalServerError, Text, "no member can be reached\n"),
+            _ => Health(await proxy.Monitoring.FindProblemAsync(http.RequestAborted).ConfigureAwait(false)),
+        };
+        await http.Response.WriteAsync(body, http.RequestAborted).ConfigureAwait(false);
+    }
+
+    private static (int Status, string Type, string Body) Health(string? problem) => (
+        problem is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable,
+        "application/json",
+        new JsonObject { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" }.ToJsonString());
+
+    private string OwnMetrics()
+    {
+        const string Started = "grpc_server_started_total", Handled = "grpc_server_handled_total";
+        var text = new PrometheusText().Family(Started);
+        foreach (var counters in proxy.Table.Counters)
+            text.Sample(Started, CallMetrics.Labels(counters.Method), counters.Started);
+        text.Family(Handled);
+        foreach (var counters in proxy.Table.Counters)
+        {
+            foreach (var code in Enum.GetValues<StatusCode>().Where(code => code == StatusCode.OK || counters.Handled(code) > 0))
+                text.Sample(Handled, $"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}", counters.Handled(code));
+        }
+
+        ProcessFacts.WriteTo(text);
+        return proxy.Monitoring.OwnMetrics() + text;
+    }
+}

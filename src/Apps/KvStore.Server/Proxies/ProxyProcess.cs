@@ -1,0 +1,73 @@
+using System.Runtime.InteropServices;
+using KvStore.Platform.Linux;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>One of the two proxies, with its flags read and checked.</summary>
+internal interface IProxyCommand
+{
+    /// <summary>The settings that the proxy shares with a member: log, listeners and their TLS.</summary>
+    ServerOptions Hosting { get; }
+
+    /// <summary>Serves until <paramref name="stop"/>, and returns when the open calls have ended.</summary>
+    /// <exception cref="StartException">The proxy cannot start.</exception>
+    Task RunAsync(ILogger logger, Action onReady, CancellationToken stop);
+}
+
+/// <summary>Runs `kvstore gateway start` or `kvstore grpc-proxy start` until a signal, and returns the exit code.</summary>
+internal static class ProxyProcess
+{
+    public const string Gateway = "gateway";
+    public const string GrpcProxy = "grpc-proxy";
+
+    public static FlagSet FlagsOf(string name) => name == Gateway ? GatewayFlags.Flags : GrpcProxyFlags.Flags;
+
+    public static async Task<int> RunAsync(string name, string[] words)
+    {
+        if (words[0] != "start")
+            throw new ConfigurationException($"unknown command \"{words[0]}\"; run `kvstore {name} start`");
+        var line = new ProxyCommandLine(FlagsOf(name), words[1..]);
+        IProxyCommand command = name == Gateway ? new GatewayCommand(line) : new GrpcProxyCommand(line);
+        using var logger = LogSetup.Create(command.Hosting);
+        foreach (var warning in line.Warnings)
+            logger.Warn(warning);
+
+        using var stop = new CancellationTokenSource();
+        PosixSignal? first = null;
+        void OnSignal(PosixSignalContext context)
+        {
+            context.Cancel = true;
+            // As in a member, only a second signal of the same kind stops the process at once.
+            if (context.Signal == first)
+                ProcessEnd.Now(1);
+            first ??= context.Signal;
+            logger.Info("received signal; shutting down");
+            _ = stop.CancelAsync();
+        }
+
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
+        using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);
+        try
+        {
+            await command.RunAsync(logger, SystemdNotification.Ready, stop.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            // The signal came while the proxy looked for its endpoints.
+        }
+        catch (StartException refusal)
+        {
+            logger.FatalEvent("the proxy cannot start", ("error", refusal.Message));
+            return 1;
+        }
+
+        logger.Info("stopped");
+        return 0;
+    }
+
+    /// <summary>Reads values as the flags of a member, so that both have the same rules and errors.</summary>
+    public static ServerOptions ReadAsMember(Dictionary<string, string> values) =>
+        ServerOptionsReader.Read(Settings.Join(new CommandLineResult(CommandLineAction.Serve, values, []), new Dictionary<string, string>()));
+}

@@ -1,0 +1,31 @@
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>Replaces the endpoints by the client URLs of the voting members, again and again.</summary>
+internal static class EndpointSync
+{
+    public static async Task RunAsync(Upstream upstream, GrpcProxyOptions options, CancellationToken stopping)
+    {
+        // Members may advertise URLs without TLS too. Tokens must not move to those.
+        var needsTls = options.Endpoints.All(static endpoint => endpoint.IsTls);
+        while (true)
+        {
+            await Task.Delay(LongTimes.Pause(options.SyncInterval), options.Time, stopping).ConfigureAwait(false);
+            try
+            {
+                var list = await upstream.AskAsync(Paths.MemberList, new MemberListRequest { Linearizable = true }, MemberListResponse.Parser, default, stopping).ConfigureAwait(false);
+                var endpoints = list.Members.Where(static member => !member.IsLearner).SelectMany(static member => member.ClientURLs).Order(StringComparer.Ordinal)
+                    .Select(EndpointName.OfMember).Where(endpoint => endpoint.Problem is null && (endpoint.IsTls || !needsTls)).ToList();
+                if (endpoints.Count > 0 && !endpoints.SequenceEqual(upstream.Endpoints))
+                    upstream.Use(endpoints);
+            }
+            catch (GrpcException failure)
+            {
+                options.OnWarning("cannot read the member list; still using the old endpoints", failure.Status.Message);
+            }
+        }
+    }
+}

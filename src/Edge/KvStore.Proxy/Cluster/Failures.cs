@@ -1,0 +1,17 @@
+using KvStore.Grpc;
+using KvStore.Protocol;
+
+namespace KvStore.Proxy;
+
+/// <summary>The errors of calls to members.</summary>
+internal static class Failures
+{
+    public static GrpcException NoAnswer() => new(StatusCode.Unavailable, "grpc-proxy: the member did not answer");
+
+    public static GrpcException ToException(this EtcdError error) => new((StatusCode)(int)error.Code, error.Text);
+
+    public static bool Is(this GrpcException failure, EtcdError error) => failure.Status.Message == error.Text;
+
+    /// <summary>Whether another member may succeed. A member that stops or dies ends its streams with any of these codes.</summary>
+    public static bool IsOfMember(this GrpcException failure) => failure.Code is StatusCode.Unavailable or StatusCode.Canceled or StatusCode.Internal;
+}

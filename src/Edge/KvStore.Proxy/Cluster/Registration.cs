@@ -1,0 +1,108 @@
+using System.Net;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>
+/// Keeps the proxy's address in the cluster under a lease, and lists the registered proxies as members. So clients that follow the member
+/// list stay with the proxies. The entries have the form of etcd's naming package: {"Op":0,"Addr":"…","Metadata":"{\"name\":\"…\"}"}.
+/// </summary>
+internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcProxyOptions options)
+{
+    private const int RenewalsPerTtl = 3;
+    private static readonly TimeSpan _retryPause = TimeSpan.FromSeconds(1);
+
+    private readonly string _host = Dns.GetHostName();
+    private readonly LogThrottle _warnings = new(options.Time);
+    private long _lease;
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        try
+        {
+            while (true)
+            {
+                await HoldAsync(stopping).ConfigureAwait(false);
+                await Task.Delay(_retryPause, options.Time, stopping).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            // If this fails, the entry ends with its lease.
+            if (_lease != 0)
+                await upstream.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = _lease }.ToByteArray(), default, options.StopTime, CancellationToken.None).ConfigureAwait(false);
+        }
+    }
+
+    public async Task<MemberListResponse> ListAsync(Caller caller, CancellationToken cancellationToken)
+    {
+        var list = new MemberListResponse { Header = new ResponseHeader() };
+        if (options.ResolverPrefix.Length > 0)
+        {
+            var prefix = KeyOf("");
+            var request = new RangeRequest { Key = prefix, RangeEnd = KeyNamespace.EndOf(prefix) };
+            try
+            {
+                var entries = await upstream.AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken).ConfigureAwait(false);
+                list.Members.AddRange(entries.Kvs.Select(static entry => MemberOf(entry.Value)).OfType<Member>());
+            }
+            catch (GrpcException refused) when (refused.Code is StatusCode.PermissionDenied or StatusCode.InvalidArgument)
+            {
+                // A caller that may not read the entries learns of this proxy alone.
+            }
+        }
+
+        if (list.Members.Count == 0)
+            list.Members.Add(new Member { Name = _host, ClientURLs = { options.AdvertisedUrl } });
+        return list;
+    }
+
+    /// <summary>Writes the entry and renews its lease, until the lease is gone or a call fails.</summary>
+    private async Task HoldAsync(CancellationToken stopping)
+    {
+        try
+        {
+            if (_lease == 0 || !await RenewAsync(stopping).ConfigureAwait(false))
+                _lease = (await upstream.AskAsync(Paths.LeaseGrant, new LeaseGrantRequest { TTL = options.ResolverTtlSeconds }, LeaseGrantResponse.Parser, default, stopping).ConfigureAwait(false)).ID;
+            var entry = new JsonObject { ["Op"] = 0, ["Addr"] = options.AdvertisedUrl, ["Metadata"] = new JsonObject { ["name"] = _host }.ToJsonString() };
+            var put = new PutRequest { Key = KeyOf(options.AdvertisedUrl), Value = ByteString.CopyFromUtf8(entry.ToJsonString()), Lease = _lease };
+            await upstream.AskAsync(Paths.Put, put, PutResponse.Parser, default, stopping).ConfigureAwait(false);
+            do
+                await Task.Delay(LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl), options.Time, stopping).ConfigureAwait(false);
+            while (await RenewAsync(stopping).ConfigureAwait(false));
+        }
+        catch (GrpcException failure)
+        {
+            if (_warnings.IsToBeTold(out _))
+                options.OnWarning("cannot register the proxy; trying again", failure.Status.Message);
+        }
+    }
+
+    private async Task<bool> RenewAsync(CancellationToken stopping)
+    {
+        using var call = upstream.Open(Paths.LeaseKeepAlive, default);
+        return (await call.ExchangeAsync([new LeaseKeepAliveRequest { ID = _lease }], LeaseKeepAliveResponse.Parser, stopping).ConfigureAwait(false)).TTL > 0;
+    }
+
+    private ByteString KeyOf(string address) => keys.Enter(ByteString.CopyFromUtf8($"{options.ResolverPrefix}/{address}"));
+
+    /// <summary>Null for a value that no proxy wrote.</summary>
+    private static Member? MemberOf(ByteString value)
+    {
+        try
+        {
+            var entry = JsonNode.Parse(value.Span);
+            var name = (string?)JsonNode.Parse((string?)entry?["Metadata"] ?? "{}")?["name"];
+            return (string?)entry?["Addr"] is { Length: > 0 } address ? new Member { Name = name ?? "", ClientURLs = { address } } : null;
+        }
+        catch (Exception invalid) when (invalid is JsonException or InvalidOperationException or ArgumentException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+
+namespace KvStore.Proxy;
+
+/// <summary>Calls the members in turn, in the name of a caller. Opens further connections when many calls are open. Thread-safe.</summary>
+internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
+{
+    /// <summary>Rounds over all members for a read. Clients repeat reads too, so more rounds would only delay the error.</summary>
+    private const int ReadRounds = 2;
+
+    private readonly Lock _lock = new();
+    private readonly List<CountedChannel> _channels = [];
+    private readonly OwnCertificate _certificate = new(options.Channel.Tls);
+
+    public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
+
+    /// <summary>Only reads are repeated after they were sent.</summary>
+    public async Task<byte[]> CallAsync(string path, byte[] request, Caller caller, TimeSpan? timeout, CancellationToken cancellationToken)
+    {
+        var call = OptionsOf(caller) with { Timeout = timeout, Repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never };
+        var counted = Take();
+        try
+        {
+            return await counted.Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken).ConfigureAwait(false);
+        }
+        catch (GrpcException) when (cancellationToken.IsCancellationRequested)
+        {
+            throw new OperationCanceledException(cancellationToken);
+        }
+        finally
+        {
+            GiveBack(counted);
+        }
+    }
+
+    /// <summary>For the proxy's own requests.</summary>
+    public async Task<T> AskAsync<T>(string path, IMessage request, MessageParser<T> answers, Caller caller, CancellationToken cancellationToken)
+        where T : IMessage<T> =>
+        answers.ParseFrom(await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false));
+
+    public UpstreamCall Open(string path, Caller caller)
+    {
+        var call = OptionsOf(caller);
+        var counted = Take();
+        return new UpstreamCall(counted.Channel.OpenStream(path, call), options, () => GiveBack(counted));
+    }
+
+    /// <summary>New calls go to these endpoints. Open calls stay where they are.</summary>
+    public void Use(IReadOnlyList<EndpointName> endpoints)
+    {
+        lock (_lock)
+        {
+            Endpoints = endpoints;
+            foreach (var idle in _channels.Where(static counted => counted.Calls == 0))
+                idle.Channel.Dispose();
+            _channels.Clear();
+        }
+    }
+
+    public void Dispose() => Use([]);
+
+    private CallOptions OptionsOf(Caller caller)
+    {
+        var headers = caller.ToHeaders();
+        // Members ignore the name in the certificate of a call with this header.
+        if (_certificate.HasHadName())
+            headers.Add("grpcgateway-accept", "*/*");
+        return new CallOptions { Headers = headers };
+    }
+
+    private CountedChannel Take()
+    {
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(Endpoints.Count == 0, this);
+            if (_channels.Find(counted => counted.Calls < options.CallsPerConnectionMax) is not { } free)
+                _channels.Add(free = new CountedChannel(new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds })));
+            free.Calls++;
+            return free;
+        }
+    }
+
+    private void GiveBack(CountedChannel counted)
+    {
+        lock (_lock)
+        {
+            if (--counted.Calls == 0 && !_channels.Contains(counted))
+                counted.Channel.Dispose();
+        }
+    }
+
+    private sealed class CountedChannel(GrpcChannel channel)
+    {
+        public GrpcChannel Channel => channel;
+
+        public int Calls { get; set; }
+    }
+}
+
+/// <summary>A stream to a member. One reader and one writer at a time. Dispose it exactly once.</summary>
+internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, Action onDisposed) : IDisposable
+{
+    public StreamCall Stream => stream;
+
+    /// <summary>Does not fail if the stream has ended: the next read has the reason, after the answers that came before it.</summary>
+    public async Task SendAsync(byte[] request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await stream.WriteAsync(request, cancellationToken).ConfigureAwait(false);
+        }
+        catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax)
+        {
+        }
+    }
+
+    /// <summary>For streams that a member never ends by itself.</summary>
+    public async Task<T> ReceiveAsync<T>(MessageParser<T> answers, CancellationToken cancellationToken)
+        where T : IMessage<T> =>
+        await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false) ? answers.ParseFrom(stream.Current.Span) : throw Failures.NoAnswer();
+
+    /// <summary>Sends any number of requests and reads one answer, which must come in time.</summary>
+    public async Task<T> ExchangeAsync<T>(IEnumerable<IMessage> requests, MessageParser<T> answers, CancellationToken cancellationToken)
+        where T : IMessage<T>
+    {
+        using var late = new CancellationTokenSource(options.AnswerTimeMax, options.Time);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
+        try
+        {
+            foreach (var request in requests)
+                await SendAsync(request.ToByteArray(), ending.Token).ConfigureAwait(false);
+            return await ReceiveAsync(answers, ending.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw Failures.NoAnswer();
+        }
+    }
+
+    public void Dispose()
+    {
+        stream.Dispose();
+        onDisposed();
+    }
+}

@@ -1,0 +1,161 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Net.Sockets;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+
+namespace KvStore.Proxy;
+
+/// <summary>Forwards each connection to one endpoint. It does not look at the bytes, so TLS and users are between client and member.</summary>
+public sealed class TcpGateway(TcpGatewayOptions options)
+{
+    private const int BufferBytes = 32 * 1024;
+
+    /// <summary>Allows two repeats of a lost SYN.</summary>
+    private static readonly TimeSpan _connectTimeMax = TimeSpan.FromSeconds(5);
+
+    /// <summary>After this time without data, the kernel probes whether the other side still exists, as for a member's clients.</summary>
+    private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
+
+    private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
+
+    private readonly GatewayTargets _targets = new(options.Targets, options.RetryDelay, options.Time);
+    private readonly ConcurrentDictionary<Task, bool> _open = [];
+    private readonly LogThrottle _refusals = new(options.Time);
+
+    /// <summary>Serves until <paramref name="stopping"/>. Then it closes the listener, and waits for the open connections.</summary>
+    public async Task RunAsync(Socket listener, CancellationToken stopping)
+    {
+        using var closing = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
+        try
+        {
+            while (true)
+                await AcceptAsync(listener, stopping, closing.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            listener.Close();
+            closing.CancelAfter(options.StopTime);
+            await Task.WhenAll(_open.Keys).ConfigureAwait(false);
+        }
+    }
+
+    private async Task AcceptAsync(Socket listener, CancellationToken stopping, CancellationToken closing)
+    {
+        try
+        {
+            var client = await listener.AcceptAsync(stopping).ConfigureAwait(false);
+            if (_open.Count >= options.ConnectionsMax)
+            {
+                client.Dispose();
+                OnRefused("too many connections; raise the open-files limit");
+                return;
+            }
+
+            var serving = Task.Run(() => ServeAsync(client, closing), CancellationToken.None);
+            _open[serving] = true;
+            _ = serving.ContinueWith(served => _open.TryRemove(served, out _), TaskScheduler.Default);
+        }
+        catch (SocketException failure)
+        {
+            OnRefused(failure.Message);
+            await Task.Delay(_acceptPause, options.Time, stopping).ConfigureAwait(false);
+        }
+    }
+
+    private void OnRefused(string reason)
+    {
+        if (_refusals.IsToBeTold(out _))
+            options.OnRefused(reason);
+    }
+
+    private async Task ServeAsync(Socket client, CancellationToken closing)
+    {
+        try
+        {
+            using var member = await ConnectAsync(closing).ConfigureAwait(false);
+            if (member is null)
+                OnRefused("no endpoint can be reached");
+            else
+                await StreamTasks.RunAsync([ending => CopyAsync(client, member, ending), ending => CopyAsync(member, client, ending)], closing).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (ended is SocketException or OperationCanceledException)
+        {
+            // Closing both sockets tells the side that is still there.
+        }
+        finally
+        {
+            client.Dispose();
+        }
+    }
+
+    private async Task<Socket?> ConnectAsync(CancellationToken closing)
+    {
+        foreach (var target in _targets.InTurn())
+        {
+            using var late = new CancellationTokenSource(_connectTimeMax, options.Time);
+            using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, closing);
+            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+            try
+            {
+                await socket.ConnectAsync(target.Endpoint.Host, target.Endpoint.Port, ending.Token).ConfigureAwait(false);
+                if (_targets.OnConnected(target))
+                    options.OnActivated(target);
+                return socket;
+            }
+            catch (Exception failure) when (failure is SocketException or OperationCanceledException)
+            {
+                socket.Dispose();
+                closing.ThrowIfCancellationRequested();
+                if (_targets.OnFailed(target))
+                    options.OnDeactivated(target, failure is SocketException ? failure.Message : "timeout");
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Passes on the end of the data too; the other direction stays open.</summary>
+    private static async Task CopyAsync(Socket from, Socket to, CancellationToken ending)
+    {
+        // A direction that always has data must not keep the other one from starting.
+        await Task.Yield();
+        to.NoDelay = true;
+        SilentConnections.Probe(from, _probeAfter);
+        for (var length = -1; length != 0;)
+        {
+            // An idle connection holds no buffer.
+            await from.ReceiveAsync(Memory<byte>.Empty, ending).ConfigureAwait(false);
+            using var buffer = MemoryPool<byte>.Shared.Rent(BufferBytes);
+            length = await from.ReceiveAsync(buffer.Memory, ending).ConfigureAwait(false);
+            for (var sent = 0; sent < length;)
+                sent += await to.SendAsync(buffer.Memory[sent..length], ending).ConfigureAwait(false);
+        }
+
+        to.Shutdown(SocketShutdown.Send);
+    }
+}
+
+/// <summary>Settings of a <see cref="TcpGateway"/>. The callbacks run on any thread and must not throw.</summary>
+public sealed record TcpGatewayOptions
+{
+    public required IReadOnlyList<ProxyTarget> Targets { get; init; }
+
+    /// <summary>How long an endpoint that failed is tried only after all others.</summary>
+    public required TimeSpan RetryDelay { get; init; }
+
+    /// <summary>Each connection needs two file descriptors.</summary>
+    public required int ConnectionsMax { get; init; }
+
+    public required Action<ProxyTarget, string> OnDeactivated { get; init; }
+
+    public required Action<ProxyTarget> OnActivated { get; init; }
+
+    /// <summary>Called now and then while connections of clients are closed at once, with the reason.</summary>
+    public required Action<string> OnRefused { get; init; }
+
+    /// <summary>How long open connections go on when the gateway stops. It cannot see where calls end, and clients keep idle connections.</summary>
+    public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(3);
+
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+}

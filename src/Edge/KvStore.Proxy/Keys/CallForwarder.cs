@@ -1,0 +1,113 @@
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>Passes calls with one request to a member, through the namespace and the cache. The cache has the keys as clients write them.</summary>
+internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeCache cache, GrpcProxyOptions options)
+{
+    /// <summary>Every answer has its header in field 1, and this message has no other field.</summary>
+    private static readonly MessageParser<CompactionResponse> _headers = CompactionResponse.Parser.WithDiscardUnknownFields(true);
+
+    private readonly Lock _lock = new();
+
+    /// <summary>The highest revision in an answer of the KV service. A member that answers with a lower one is behind.</summary>
+    private long _revision;
+
+    public async Task<byte[]> ForwardAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
+    {
+        var changed = KeySpan.ChangedBy(call.Method, request);
+        if (call.Method.Path is Paths.Txn or Paths.DeleteRange && !await call.UntilCommandFitsAsync(options.AnswerTimeMax).ConfigureAwait(false))
+            throw EtcdErrors.TooManyRequests.ToException();
+        try
+        {
+            var answer = await SendAsync(call, request, cancellationToken).ConfigureAwait(false);
+            if (call.Method.Path is Paths.Put or Paths.DeleteRange or Paths.Txn)
+                OnRevision(RevisionOf(answer));
+            return answer;
+        }
+        finally
+        {
+            // Also after an error, because the write may have taken effect.
+            changed.ForEach(cache.Forget);
+        }
+    }
+
+    /// <summary>While clients that do not read hold too much memory, a large answer is dropped, and read again in its turn.</summary>
+    public async Task<byte[]> RangeAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var answer = await ReadAsync(call, RangeRequest.Parser.ParseFrom(request), cancellationToken).ConfigureAwait(false);
+            if (call.CanHoldAnswer(answer.Length))
+                return answer;
+            if (!await call.UntilAnswerFitsAsync(answer.Length, options.AnswerTimeMax).ConfigureAwait(false))
+                throw EtcdErrors.TooManyRequests.ToException();
+        }
+    }
+
+    public async Task StreamAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        var entered = keys.Enter(call.Method.Path, request.Bytes.ToArray());
+        using var source = upstream.Open(call.Method.Path, Caller.Of(call));
+        await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
+        await source.Stream.CompleteAsync().ConfigureAwait(false);
+        while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, source.Stream.Current.ToArray()) }).ConfigureAwait(false);
+    }
+
+    private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
+    {
+        var caller = Caller.Of(call);
+        var question = new RangeCache.Question(caller.Token, new RangeRequest(range) { Serializable = true }.ToByteString());
+        // A proxy that has just started does not know what its clients have read before.
+        var maySerialize = range.Serializable && !(options.OrdersReads && Volatile.Read(ref _revision) == 0);
+        if (maySerialize && await ReadSerializableAsync(call, caller, question, new KeySpan(range.Key, range.RangeEnd), cancellationToken).ConfigureAwait(false) is { } recent)
+            return recent;
+
+        range.Serializable = false;
+        var before = Volatile.Read(ref _revision);
+        var answer = await SendAsync(call, range.ToByteArray(), cancellationToken).ConfigureAwait(false);
+        var revision = RevisionOf(answer);
+        OnRevision(revision, wasRestored: revision < before);
+        cache.Forget(question);
+        return answer;
+    }
+
+    /// <summary>Null if reads must be in order and the member is behind.</summary>
+    private async Task<byte[]?> ReadSerializableAsync(GrpcCall call, Caller caller, RangeCache.Question question, KeySpan span, CancellationToken cancellationToken)
+    {
+        RangeCache.Entry? entry = null;
+        // Only a member knows whether it has a leader.
+        if (!caller.RequiresLeader && cache.FindOrReserve(question, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry) is { } cached)
+            return cached;
+        // Read after the reservation: a write has either raised this revision already, or will still remove the entry.
+        var before = Volatile.Read(ref _revision);
+        var answer = await SendAsync(call, question.Request.ToByteArray(), cancellationToken).ConfigureAwait(false);
+        var revision = RevisionOf(answer);
+        if (revision < before)
+            return options.OrdersReads ? null : answer;
+        OnRevision(revision);
+        if (entry is not null)
+            cache.Fill(entry, answer, revision);
+        return answer;
+    }
+
+    private async Task<byte[]> SendAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
+    {
+        var path = call.Method.Path;
+        return keys.Leave(path, await upstream.CallAsync(path, keys.Enter(path, request), Caller.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
+    }
+
+    private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;
+
+    private void OnRevision(long revision, bool wasRestored = false)
+    {
+        lock (_lock)
+            _revision = wasRestored ? revision : Math.Max(_revision, revision);
+    }
+}

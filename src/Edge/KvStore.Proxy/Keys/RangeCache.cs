@@ -1,0 +1,116 @@
+using Google.Protobuf;
+
+namespace KvStore.Proxy;
+
+/// <summary>
+/// Answers of serializable reads, by token and request. An entry is reserved before the member is asked. A write removes reservations as it
+/// removes answers, so an answer that a write has overtaken is never stored. The oldest entries make room. Thread-safe.
+/// </summary>
+internal sealed class RangeCache(GrpcProxyOptions options)
+{
+    /// <summary>An answer above this share of the cache is not stored, because it would push out too many others.</summary>
+    private const int AnswerShare = 16;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Question, LinkedListNode<Entry>> _entries = [];
+    private readonly LinkedList<Entry> _byAge = [];
+    private long _bytes;
+
+    public int Count => _byAge.Count;
+
+    public long Hits { get; private set; }
+
+    public long Misses { get; private set; }
+
+    /// <summary>Returns the answer, or null. Then ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.</summary>
+    public byte[]? FindOrReserve(Question question, KeySpan keys, long revisionMin, out Entry entry)
+    {
+        lock (_lock)
+        {
+            Trim();
+            if (_entries.TryGetValue(question, out var node) && node.Value.Answer is not null && node.Value.Revision < revisionMin)
+                Remove(node);
+            if (node?.List is null)
+            {
+                _entries.Add(question, node = _byAge.AddLast(new Entry(question, keys, options.Time.GetTimestamp())));
+                _bytes += node.Value.Bytes;
+                Trim();
+            }
+
+            entry = node.Value;
+            if (entry.Answer is null)
+                Misses++;
+            else
+                Hits++;
+            return entry.Answer;
+        }
+    }
+
+    public void Fill(Entry entry, byte[] answer, long revision)
+    {
+        lock (_lock)
+        {
+            if (_entries.GetValueOrDefault(entry.Question)?.Value != entry || entry.Answer is not null || answer.Length > options.CacheBytesMax / AnswerShare)
+                return;
+            (entry.Answer, entry.Revision) = (answer, revision);
+            _bytes += answer.Length;
+            Trim();
+        }
+    }
+
+    public void Forget(Question question)
+    {
+        lock (_lock)
+        {
+            if (_entries.TryGetValue(question, out var node))
+                Remove(node);
+        }
+    }
+
+    public void Forget(KeySpan changed)
+    {
+        lock (_lock)
+        {
+            Trim();
+            for (LinkedListNode<Entry>? node = _byAge.First, next; node is not null; node = next)
+            {
+                next = node.Next;
+                if (node.Value.Keys.Overlaps(changed))
+                    Remove(node);
+            }
+        }
+    }
+
+    private void Trim()
+    {
+        while (_byAge.First is { } oldest
+            && (_byAge.Count > options.CacheEntriesMax || _bytes > options.CacheBytesMax || options.Time.GetElapsedTime(oldest.Value.Reserved) >= options.CacheAgeMax))
+        {
+            Remove(oldest);
+        }
+    }
+
+    private void Remove(LinkedListNode<Entry> node)
+    {
+        _byAge.Remove(node);
+        _entries.Remove(node.Value.Question);
+        _bytes -= node.Value.Bytes;
+    }
+
+    internal readonly record struct Question(string? Token, ByteString Request);
+
+    internal sealed class Entry(Question question, KeySpan keys, long reserved)
+    {
+        public Question Question => question;
+
+        public KeySpan Keys => keys;
+
+        public long Reserved => reserved;
+
+        public byte[]? Answer { get; set; }
+
+        public long Revision { get; set; }
+
+        public long Bytes => (sizeof(char) * (question.Token?.Length ?? 0L)) + question.Request.Length + keys.Key.Length + keys.End.Length + (Answer?.Length ?? 0);
+    }
+}

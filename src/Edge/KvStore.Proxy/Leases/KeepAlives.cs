@@ -1,0 +1,69 @@
+using System.Threading.Channels;
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>Serves the keep-alive streams of clients. Equal callers share one <see cref="Renewals"/>, because a member checks the token of a stream.</summary>
+internal sealed class KeepAlives(Upstream upstream)
+{
+    /// <summary>Unanswered renewals of one client, above which the proxy stops reading its requests. Enough to hide the round trips.</summary>
+    private const int WaitingMax = 64;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Caller, (Renewals Renewals, int Clients)> _shared = [];
+
+    public int Streams => _shared.Count;
+
+    public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        var caller = Caller.Of(call);
+        var answers = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(WaitingMax);
+        var renewals = Join(caller);
+        try
+        {
+            await StreamTasks.RunAsync([ReadAsync, WriteAsync], call.CancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (LeaveAsLast(caller))
+                await renewals.DisposeAsync().ConfigureAwait(false);
+        }
+
+        async Task ReadAsync(CancellationToken ending)
+        {
+            while (await requests.MoveNext(ending).ConfigureAwait(false))
+                await answers.Writer.WriteAsync(renewals.RenewAsync(LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID, ending), ending).ConfigureAwait(false);
+            answers.Writer.Complete();
+        }
+
+        async Task WriteAsync(CancellationToken ending)
+        {
+            await foreach (var answer in answers.Reader.ReadAllAsync(ending).ConfigureAwait(false))
+                await call.WriteFrameAsync(responses, new EncodedAnswer { Body = (await answer.ConfigureAwait(false)).ToByteArray() }).ConfigureAwait(false);
+        }
+    }
+
+    private Renewals Join(Caller caller)
+    {
+        lock (_lock)
+        {
+            var (renewals, clients) = _shared.TryGetValue(caller, out var shared) ? shared : (new Renewals(upstream, caller), 0);
+            _shared[caller] = (renewals, clients + 1);
+            return renewals;
+        }
+    }
+
+    private bool LeaveAsLast(Caller caller)
+    {
+        lock (_lock)
+        {
+            var (renewals, clients) = _shared[caller];
+            _shared[caller] = (renewals, clients - 1);
+            return clients == 1 && _shared.Remove(caller);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>Creates watches at members, each on a stream of its own, and passes their responses to the hub. Thread-safe.</summary>
+internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace keys, GrpcProxyOptions options)
+{
+    private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan _retryPauseMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>etcd drops a request for progress while the watch is behind, so it is repeated.</summary>
+    private static readonly TimeSpan _progressRepeat = TimeSpan.FromMilliseconds(250);
+
+    private static readonly byte[] _progressRequest = new WatchRequest { ProgressRequest = new() }.ToByteArray();
+
+    /// <summary>
+    /// Tries the members until one answers, and returns its answer. If it has accepted the watch, <paramref name="begin"/> returns the feed,
+    /// which is then read until it has no watchers.
+    /// </summary>
+    public async Task<WatchResponse> OpenAsync(WatchRequest request, Caller caller, Func<ResponseHeader, Feed?> begin, CancellationToken cancellationToken)
+    {
+        var started = options.Time.GetTimestamp();
+        for (var pause = _retryPauseMin; ; pause = 2 * pause < _retryPauseMax ? 2 * pause : _retryPauseMax)
+        {
+            var call = upstream.Open(Paths.Watch, caller);
+            try
+            {
+                var answer = await call.ExchangeAsync([request], WatchResponse.Parser, cancellationToken).ConfigureAwait(false);
+                if (!answer.Canceled && begin(answer.Header) is { } feed)
+                {
+                    _ = RunAsync(feed, call);
+                    call = null;
+                }
+
+                return answer;
+            }
+            catch (GrpcException failure) when (failure.IsOfMember())
+            {
+                if (caller.RequiresLeader && options.Time.GetElapsedTime(started) >= options.LeaderSearchTime)
+                    throw EtcdErrors.NoLeader.ToException();
+            }
+            finally
+            {
+                call?.Dispose();
+            }
+
+            await Task.Delay(pause, options.Time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task RunAsync(Feed feed, UpstreamCall call)
+    {
+        try
+        {
+            await StreamTasks.RunAsync(
+                [ending => UntilUnusedAsync(feed, ending), ending => ReadAsync(feed, call, ending), ending => AskForProgressAsync(feed, call, ending)],
+                CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            hub.OnEnded(feed, failure is GrpcException grpc && grpc.IsOfMember() ? null : failure);
+        }
+        finally
+        {
+            call.Dispose();
+        }
+    }
+
+    private static async Task UntilUnusedAsync(Feed feed, CancellationToken ending)
+    {
+        await feed.Unused.WaitAsync(ending).ConfigureAwait(false);
+        throw new OperationCanceledException("the feed has no watchers");
+    }
+
+    private async Task ReadAsync(Feed feed, UpstreamCall call, CancellationToken ending)
+    {
+        // A busy feed must not keep the task that opened it.
+        await Task.Yield();
+        var fragments = new List<WatchResponse>();
+        while (!ending.IsCancellationRequested)
+        {
+            var response = await call.ReceiveAsync(WatchResponse.Parser, ending).ConfigureAwait(false);
+            if (response.Canceled)
+                hub.OnCanceled(feed, response);
+            else if (response.Events.Count == 0)
+                hub.OnProgress(feed, response);
+            else
+            {
+                keys.Leave(response);
+                fragments.Add(response);
+                if (response.Fragment)
+                    continue;
+                hub.OnEvents(feed, new EventBatch(fragments));
+                fragments = [];
+            }
+        }
+    }
+
+    private async Task AskForProgressAsync(Feed feed, UpstreamCall call, CancellationToken ending)
+    {
+        using var repeat = options.Time.CreateTimer(_ => feed.ProgressWanted.Set(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        while (true)
+        {
+            await feed.ProgressWanted.WaitAsync(ending).ConfigureAwait(false);
+            if (!hub.AwaitsProgress(feed))
+                continue;
+            await call.SendAsync(_progressRequest, ending).ConfigureAwait(false);
+            repeat.Change(_progressRepeat, Timeout.InfiniteTimeSpan);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+using System.Runtime.CompilerServices;
+using System.Threading.Channels;
+using Google.Protobuf;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>The responses that wait for one client. Writers keep it bounded: they look at <see cref="IsFull"/> first. Thread-safe.</summary>
+/// <param name="allBytes">The bytes in all outboxes.</param>
+/// <param name="options">The limits.</param>
+internal sealed class Outbox(StrongBox<long> allBytes, GrpcProxyOptions options)
+{
+    /// <summary>The objects around a response.</summary>
+    private const int OverheadBytes = 128;
+
+    /// <summary>The limit while all outboxes together hold too much. The web server buffers as much for each stream.</summary>
+    private const int ScarceBytesMax = 64 * 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Channel<EncodedAnswer> _responses = Channel.CreateUnbounded<EncodedAnswer>();
+    private TaskCompletionSource? _room;
+    private long _bytes;
+
+    /// <summary>Call <see cref="OnSent"/> for each.</summary>
+    public ChannelReader<EncodedAnswer> Responses => _responses.Reader;
+
+    public bool IsFull => Volatile.Read(ref _bytes) >= BytesMax;
+
+    private long BytesMax => Volatile.Read(ref allBytes.Value) < options.WatchBytesMax ? options.WatchStreamBytesMax : ScarceBytesMax;
+
+    private bool HasRoom => _bytes <= BytesMax / 2;
+
+    public void Add(WatchResponse response) => Add(new EncodedAnswer { Body = response.ToByteArray() });
+
+    public void Add(EncodedAnswer response)
+    {
+        Count(SizeOf(response));
+        _responses.Writer.TryWrite(response);
+    }
+
+    public void OnSent(EncodedAnswer response) => Count(-SizeOf(response));
+
+    public Task UntilRoomAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+            return HasRoom ? Task.CompletedTask : (_room ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(cancellationToken);
+    }
+
+    /// <summary>Call it when nothing adds or sends any more.</summary>
+    public void Release() => Count(-_bytes);
+
+    private static long SizeOf(EncodedAnswer response) => (long)OverheadBytes + response.Body.Length;
+
+    private void Count(long bytes)
+    {
+        Interlocked.Add(ref allBytes.Value, bytes);
+        lock (_lock)
+        {
+            _bytes += bytes;
+            if (!HasRoom)
+                return;
+            _room?.SetResult();
+            _room = null;
+        }
+    }
+}
+
+/// <summary>A response with events, unlike the answer to a request.</summary>
+internal sealed class EventsResponse : EncodedAnswer;

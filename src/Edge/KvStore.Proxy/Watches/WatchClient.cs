@@ -1,0 +1,95 @@
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>The watchers of one stream of a client, and its request for progress. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
+internal sealed class WatchClient(Outbox outbox)
+{
+    /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
+    public const long NoWatcher = -1;
+
+    private readonly HashSet<Watcher> _awaitingProgress = [];
+    private bool _asksAgain;
+    private long _nextId;
+
+    public Outbox Outbox => outbox;
+
+    public Dictionary<long, Watcher> Watchers { get; } = [];
+
+    /// <summary>The watchers without a feed.</summary>
+    public HashSet<Watcher> Paused { get; } = [];
+
+    public Signal HasPaused { get; } = new();
+
+    /// <summary>Fails with the error that ends the stream.</summary>
+    public TaskCompletionSource Failure { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The last header from a member, for the responses that the proxy makes.</summary>
+    public ResponseHeader Header { get; set; } = new();
+
+    public long TakeId()
+    {
+        while (Watchers.ContainsKey(_nextId))
+            _nextId++;
+        return _nextId++;
+    }
+
+    public void Add(Watcher watcher)
+    {
+        Watchers.Add(watcher.Id, watcher);
+        if (_awaitingProgress.Count > 0)
+            _awaitingProgress.Add(watcher);
+    }
+
+    public void Remove(Watcher watcher)
+    {
+        Watchers.Remove(watcher.Id);
+        Paused.Remove(watcher);
+        OnProgress(watcher);
+    }
+
+    public bool AwaitsProgress(Watcher watcher) => _awaitingProgress.Contains(watcher);
+
+    /// <summary>Requests that come while one is open get one further answer together.</summary>
+    public void RequestProgress()
+    {
+        _asksAgain = _awaitingProgress.Count > 0;
+        if (_asksAgain)
+            return;
+        foreach (var watcher in Watchers.Values)
+        {
+            _awaitingProgress.Add(watcher);
+            watcher.Feed?.ProgressWanted.Set();
+        }
+    }
+
+    public void OnProgress(Watcher watcher)
+    {
+        if (!_awaitingProgress.Remove(watcher) || _awaitingProgress.Count > 0 || Watchers.Count == 0)
+            return;
+        SendProgress();
+        if (_asksAgain)
+            RequestProgress();
+    }
+
+    public void SendProgress(Watcher watcher) => SendProgress(watcher.Id, watcher.ProgressMin = watcher.Next - 1);
+
+    /// <summary>Feeds advance independently. If no single revision is true for all watchers, each gets its own.</summary>
+    private void SendProgress()
+    {
+        var reached = Watchers.Values.Min(static watcher => watcher.Next - 1);
+        var fitsAll = Watchers.Values.All(watcher => watcher.ProgressMin <= reached);
+        foreach (var watcher in Watchers.Values)
+        {
+            if (fitsAll)
+                watcher.ProgressMin = reached;
+            else
+                SendProgress(watcher);
+        }
+
+        if (fitsAll)
+            SendProgress(NoWatcher, reached);
+    }
+
+    private void SendProgress(long id, long revision) => outbox.Add(new WatchResponse { Header = new ResponseHeader(Header) { Revision = revision }, WatchId = id });
+}

@@ -1,0 +1,275 @@
+using System.Runtime.CompilerServices;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>
+/// Decides which feed serves which watcher, and hands out the events. It does no I/O. Thread-safe.
+/// <code>
+/// created ──► on its own feed ──caught up──► on the topic's shared feed
+///                 ▲      │                          │
+///                 └── paused ◄──────────────────────┘ the client is slow, or the member is gone
+/// </code>
+/// </summary>
+/// <remarks>
+/// P-1: a watcher begins and resumes on a feed that was opened with its own token. So a member authorizes each watcher.
+/// P-2: a watcher's Next is never below its feed's, and it gets no event below its Next. So no event is lost or repeated.
+/// P-3: a full outbox gets no events. A paused watcher needs memory only for its request and its revision.
+/// </remarks>
+internal sealed class WatchHub(GrpcProxyOptions options)
+{
+    private const string DuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Topic, Feed> _shared = [];
+    private readonly StrongBox<long> _waitingBytes = new();
+    private int _watchers;
+    private int _fedWatchers;
+    private int _feeds;
+    private long _keyBytes;
+    private long _eventsSaved;
+
+    public WatchFigures Figures
+    {
+        get
+        {
+            lock (_lock)
+                return new WatchFigures(_watchers, _watchers - _fedWatchers, _fedWatchers - _feeds, _eventsSaved, Volatile.Read(ref _waitingBytes.Value));
+        }
+    }
+
+    public WatchClient Open() => new(new Outbox(_waitingBytes, options));
+
+    /// <summary>Answers a request that a member has accepted. Returns the feed to read, or null if the member's watch is not needed.</summary>
+    public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
+    {
+        lock (_lock)
+        {
+            if (RefusalOf(client, request, topic) is { } reason)
+            {
+                client.Outbox.Add(new WatchResponse { Header = created, WatchId = WatchClient.NoWatcher, Created = true, Canceled = true, CancelReason = reason });
+                return null;
+            }
+
+            var isFromNow = request.StartRevision == 0;
+            var watcher = new Watcher(request.WatchId != 0 ? request.WatchId : client.TakeId(), client, topic)
+            {
+                Next = isFromNow ? created.Revision + 1 : request.StartRevision,
+                ProgressMin = isFromNow ? created.Revision : request.StartRevision,
+            };
+            _watchers++;
+            _keyBytes += topic.Request.Length;
+            client.Add(watcher);
+            client.Outbox.Add(new WatchResponse { Header = created, WatchId = watcher.Id, Created = true });
+            return Begin(watcher, created);
+        }
+    }
+
+    /// <summary>Those that are furthest behind come first, so that none starves.</summary>
+    public List<Watcher> PausedOf(WatchClient client)
+    {
+        lock (_lock)
+            return [.. client.Paused.OrderBy(static watcher => watcher.Next)];
+    }
+
+    /// <summary>As <see cref="Create"/>, for a paused watcher. The client may have cancelled it meanwhile.</summary>
+    public Feed? Resume(Watcher watcher, ResponseHeader created)
+    {
+        lock (_lock)
+            return watcher.Client.Paused.Remove(watcher) ? Begin(watcher, created) : null;
+    }
+
+    public void Cancel(WatchClient client, long id)
+    {
+        lock (_lock)
+        {
+            if (client.Watchers.TryGetValue(id, out var watcher))
+                End(watcher, new WatchResponse { Header = client.Header, Canceled = true });
+        }
+    }
+
+    public void RequestProgress(WatchClient client)
+    {
+        lock (_lock)
+            client.RequestProgress();
+    }
+
+    public void Close(WatchClient client)
+    {
+        lock (_lock)
+        {
+            foreach (var watcher in client.Watchers.Values.ToList())
+                Remove(watcher);
+        }
+    }
+
+    public bool AwaitsProgress(Feed feed)
+    {
+        lock (_lock)
+            return feed.Watchers.Any(static watcher => watcher.Client.AwaitsProgress(watcher));
+    }
+
+    public void OnEvents(Feed feed, EventBatch batch)
+    {
+        lock (_lock)
+        {
+            var served = 0;
+            foreach (var watcher in feed.Watchers.Where(watcher => watcher.Next <= batch.LastRevision).ToList())
+                served += TrySend(watcher, batch) ? 1 : 0;
+            _eventsSaved += Math.Max(0L, served - 1) * batch.Count;
+            feed.Next = Math.Max(feed.Next, batch.LastRevision + 1);
+            Share(feed, isCurrent: batch.LastRevision >= feed.CreatedRevision);
+        }
+    }
+
+    /// <summary>For the answer to a request, and for a periodic notification.</summary>
+    public void OnProgress(Feed feed, WatchResponse progress)
+    {
+        lock (_lock)
+        {
+            var revision = progress.Header.Revision;
+            foreach (var watcher in feed.Watchers.Where(watcher => watcher.ProgressMin <= revision))
+            {
+                watcher.Next = Math.Max(watcher.Next, revision + 1);
+                watcher.Client.Header = progress.Header;
+                if (progress.WatchId == WatchClient.NoWatcher)
+                    watcher.Client.OnProgress(watcher);
+                else if (!watcher.Client.Outbox.IsFull)
+                    watcher.Client.SendProgress(watcher);
+            }
+
+            Share(feed, isCurrent: feed.Next <= revision + 1);
+        }
+    }
+
+    /// <summary>The member has cancelled the watch. A compaction ends only the watchers that still need the compacted revisions.</summary>
+    public void OnCanceled(Feed feed, WatchResponse canceled)
+    {
+        lock (_lock)
+        {
+            foreach (var watcher in feed.Watchers.ToList())
+            {
+                if (canceled.CompactRevision > 0 && watcher.Next >= canceled.CompactRevision && watcher.Next > feed.Next)
+                    Pause(watcher);
+                else
+                    End(watcher, canceled);
+            }
+        }
+    }
+
+    /// <summary>The feed has ended. With a failure, so do the streams of its watchers.</summary>
+    public void OnEnded(Feed feed, Exception? failure)
+    {
+        lock (_lock)
+        {
+            foreach (var watcher in feed.Watchers.ToList())
+            {
+                if (failure is not null)
+                    watcher.Client.Failure.TrySetException(failure);
+                Pause(watcher);
+            }
+        }
+    }
+
+    private string? RefusalOf(WatchClient client, WatchCreateRequest request, Topic topic)
+    {
+        if (request.WatchId != 0 && client.Watchers.ContainsKey(request.WatchId))
+            return DuplicateId;
+        return _watchers >= options.WatchersMax || _keyBytes + topic.Request.Length > options.WatchKeyBytesMax ? EtcdErrors.TooManyRequests.Text : null;
+    }
+
+    private Feed? Begin(Watcher watcher, ResponseHeader created)
+    {
+        var feed = new Feed(watcher.Topic, created.Revision) { Next = watcher.Next };
+        _feeds++;
+        watcher.Client.Header = created;
+        Attach(watcher, feed);
+        Share(feed, isCurrent: feed.Next == created.Revision + 1);
+        return watcher.Feed == feed ? feed : null;
+    }
+
+    private bool TrySend(Watcher watcher, EventBatch batch)
+    {
+        if (watcher.Client.Outbox.IsFull)
+        {
+            // There was no event before this batch, so a compaction of those revisions must not end the watcher.
+            watcher.Next = Math.Max(watcher.Next, batch.FirstRevision);
+            Pause(watcher);
+            return false;
+        }
+
+        foreach (var body in batch.From(watcher.Next))
+            watcher.Client.Outbox.Add(new EventsResponse { Head = watcher.EncodedId, Body = body });
+        watcher.Client.Header = batch.Header;
+        (watcher.ProgressMin, watcher.Next) = (batch.LastRevision, batch.LastRevision + 1);
+        return true;
+    }
+
+    /// <summary>Moves watchers to the topic's shared feed (P-2). A feed that reads history is not shared, because it would delay others.</summary>
+    private void Share(Feed feed, bool isCurrent)
+    {
+        if (!_shared.TryGetValue(feed.Topic, out var shared))
+        {
+            if (isCurrent && feed.Watchers.Count > 0)
+                _shared.Add(feed.Topic, feed);
+        }
+        else if (shared != feed && feed.Watchers.SingleOrDefault() is { } watcher && watcher.Next >= shared.Next)
+        {
+            Detach(watcher);
+            Attach(watcher, shared);
+        }
+    }
+
+    private void Attach(Watcher watcher, Feed feed)
+    {
+        watcher.Feed = feed;
+        feed.Watchers.Add(watcher);
+        _fedWatchers++;
+        if (watcher.Client.AwaitsProgress(watcher))
+            feed.ProgressWanted.Set();
+    }
+
+    private void Detach(Watcher watcher)
+    {
+        if (watcher.Feed is not { } feed)
+            return;
+        watcher.Feed = null;
+        feed.Watchers.Remove(watcher);
+        _fedWatchers--;
+        if (feed.Watchers.Count > 0)
+            return;
+        _feeds--;
+        if (_shared.GetValueOrDefault(feed.Topic) == feed)
+            _shared.Remove(feed.Topic);
+        feed.Unused.Set();
+    }
+
+    private void Pause(Watcher watcher)
+    {
+        Detach(watcher);
+        watcher.Client.Paused.Add(watcher);
+        watcher.Client.HasPaused.Set();
+    }
+
+    private void End(Watcher watcher, WatchResponse canceled)
+    {
+        watcher.Client.Outbox.Add(new WatchResponse(canceled) { WatchId = watcher.Id });
+        Remove(watcher);
+    }
+
+    private void Remove(Watcher watcher)
+    {
+        Detach(watcher);
+        watcher.Client.Remove(watcher);
+        _watchers--;
+        _keyBytes -= watcher.Topic.Request.Length;
+    }
+}
+
+/// <param name="Watchers">Of all clients.</param>
+/// <param name="Paused">Watchers that wait for their client or for a member.</param>
+/// <param name="WatchesSaved">How many more watches the members would have without sharing.</param>
+/// <param name="EventsSaved">How many more events the members would have sent without sharing.</param>
+/// <param name="WaitingBytes">In all outboxes.</param>
+internal readonly record struct WatchFigures(int Watchers, int Paused, int WatchesSaved, long EventsSaved, long WaitingBytes);

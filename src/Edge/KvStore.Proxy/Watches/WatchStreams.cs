@@ -1,0 +1,107 @@
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+using GrpcException = KvStore.Grpc.GrpcException;
+
+namespace KvStore.Proxy;
+
+/// <summary>Serves the watch streams of clients: reads their requests, resumes their paused watchers, and writes their responses.</summary>
+internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace keys, GrpcProxyOptions options)
+{
+    /// <summary>Bounds the rate of new watches if a member ends each one at once.</summary>
+    private static readonly TimeSpan _resumePause = TimeSpan.FromMilliseconds(10);
+
+    public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        var caller = Caller.Of(call);
+        await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
+        var client = hub.Open();
+        try
+        {
+            await StreamTasks.RunAsync(
+                [ending => WatchAsync(client, caller, requests, ending), ending => WriteAsync(client.Outbox, call, responses, ending)], call.CancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            client.Outbox.Release();
+        }
+    }
+
+    /// <summary>The watchers end after the tasks that create them, and without waiting for a write to a client that does not read.</summary>
+    private async Task WatchAsync(WatchClient client, Caller caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await StreamTasks.RunAsync(
+                [client.Failure.Task.WaitAsync, ending => ResumeAsync(client, caller, ending), ending => ReadAsync(client, caller, requests, ending)], cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            hub.Close(client);
+        }
+    }
+
+    // One request at a time, because clients match the answers by their order. As in a member, unknown requests are ignored.
+    private async Task ReadAsync(WatchClient client, Caller caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken ending)
+    {
+        while (await requests.MoveNext(ending).ConfigureAwait(false))
+        {
+            var request = WatchRequest.Parser.ParseFrom(requests.Current.Bytes.Span);
+            if (request.CancelRequest is { } cancel)
+            {
+                hub.Cancel(client, cancel.WatchId);
+                continue;
+            }
+
+            if (client.Outbox.IsFull)
+                await client.Outbox.UntilRoomAsync(ending).ConfigureAwait(false);
+            if (request.CreateRequest is { } create)
+                await CreateAsync(client, caller, create, ending).ConfigureAwait(false);
+            else if (request.ProgressRequest is not null)
+                hub.RequestProgress(client);
+        }
+    }
+
+    private async Task CreateAsync(WatchClient client, Caller caller, WatchCreateRequest request, CancellationToken ending)
+    {
+        keys.Enter(request);
+        var topic = Topic.Of(request, caller);
+        var answer = await feeds.OpenAsync(topic.From(request.StartRevision), caller, created => hub.Create(client, request, topic, created), ending).ConfigureAwait(false);
+        if (answer.Canceled)
+            client.Outbox.Add(new WatchResponse(answer) { WatchId = WatchClient.NoWatcher });
+    }
+
+    private async Task ResumeAsync(WatchClient client, Caller caller, CancellationToken ending)
+    {
+        while (true)
+        {
+            await client.HasPaused.WaitAsync(ending).ConfigureAwait(false);
+            foreach (var watcher in hub.PausedOf(client))
+            {
+                await client.Outbox.UntilRoomAsync(ending).ConfigureAwait(false);
+                var answer = await feeds.OpenAsync(watcher.Topic.From(watcher.Next), caller, created => hub.Resume(watcher, created), ending).ConfigureAwait(false);
+                // Most likely the token has expired. After this status, clients log in and create their watches again.
+                if (answer.Canceled)
+                    throw new GrpcException(StatusCode.Unavailable, $"grpc-proxy: cannot resume a watch: {answer.CancelReason}");
+            }
+
+            await Task.Delay(_resumePause, options.Time, ending).ConfigureAwait(false);
+        }
+    }
+
+    private static async Task WriteAsync(Outbox outbox, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, CancellationToken ending)
+    {
+        var followsAnswer = false;
+        await foreach (var response in outbox.Responses.ReadAllAsync(ending).ConfigureAwait(false))
+        {
+            // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
+            var isAnswer = response is not EventsResponse;
+            if (isAnswer || followsAnswer)
+                await call.BeginFrameAsync(ending).ConfigureAwait(false);
+            followsAnswer = isAnswer;
+            await responses.WriteAsync(response, CancellationToken.None).ConfigureAwait(false);
+            outbox.OnSent(response);
+        }
+    }
+}

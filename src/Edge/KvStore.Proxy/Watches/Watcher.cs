@@ -1,0 +1,61 @@
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Proxy;
+
+/// <summary>One watch of a client. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
+internal sealed class Watcher(long id, WatchClient client, Topic topic)
+{
+    public long Id => id;
+
+    public WatchClient Client => client;
+
+    public Topic Topic => topic;
+
+    /// <summary>The ID as a field of a response. Watchers share the bytes of the other fields.</summary>
+    public byte[] EncodedId { get; } = new WatchResponse { WatchId = id }.ToByteArray();
+
+    /// <summary>Null while the watcher is paused.</summary>
+    public Feed? Feed { get; set; }
+
+    /// <summary>All events below this revision were sent, and no others.</summary>
+    public required long Next { get; set; }
+
+    /// <summary>The start, or the last revision that the client was told. After a progress below it, a client that reconnects would repeat events.</summary>
+    public required long ProgressMin { get; set; }
+}
+
+/// <summary>Watchers of the same topic get the same events.</summary>
+/// <param name="Request">The encoded request, without ID and start revision.</param>
+/// <param name="RequiresLeader">Whether the member ends the watch when it has no leader.</param>
+internal readonly record struct Topic(ByteString Request, bool RequiresLeader)
+{
+    public static Topic Of(WatchCreateRequest request, Caller caller) =>
+        new(new WatchCreateRequest(request) { WatchId = 0, StartRevision = 0 }.ToByteString(), caller.RequiresLeader);
+
+    public WatchRequest From(long revision)
+    {
+        var request = WatchCreateRequest.Parser.ParseFrom(Request);
+        request.StartRevision = revision;
+        return new WatchRequest { CreateRequest = request };
+    }
+}
+
+/// <summary>One watch at a member, with the watchers that get its events. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
+internal sealed class Feed(Topic topic, long createdRevision)
+{
+    public Topic Topic => topic;
+
+    /// <summary>The member's revision when it created the watch.</summary>
+    public long CreatedRevision => createdRevision;
+
+    /// <summary>The feed will still bring every event from this revision on.</summary>
+    public required long Next { get; set; }
+
+    public HashSet<Watcher> Watchers { get; } = [];
+
+    public Signal ProgressWanted { get; } = new();
+
+    /// <summary>Set when the last watcher has left.</summary>
+    public Signal Unused { get; } = new();
+}

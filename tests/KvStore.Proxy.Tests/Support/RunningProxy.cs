@@ -1,0 +1,68 @@
+using System.Collections.Concurrent;
+using KvStore.Server;
+using Serilog;
+using Serilog.Core;
+using Serilog.Events;
+
+namespace KvStore.Proxy.Tests;
+
+/// <summary>A proxy that runs from its flags in the test's process. It must log no error.</summary>
+internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
+{
+    private readonly CancellationTokenSource _stop = new();
+    private readonly ConcurrentQueue<LogEvent> _log = [];
+    private Task _running = Task.CompletedTask;
+
+    private RunningProxy() => Client = new TestClient(Address);
+
+    public string Address { get; } = FreeAddress();
+
+    public TestClient Client { get; }
+
+    public IEnumerable<string> Log => _log.Select(line => line.MessageTemplate.Text);
+
+    public static Task<RunningProxy> GrpcAsync(string endpoints, params string[] flags) => GrpcAsync(endpoints, options => options, flags);
+
+    /// <summary>Time limits are generous, so that a busy machine changes no result.</summary>
+    public static Task<RunningProxy> GrpcAsync(string endpoints, Func<GrpcProxyOptions, GrpcProxyOptions> change, params string[] flags) =>
+        StartAsync(async (address, logger, onReady, stop) =>
+        {
+            var command = new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, ["--listen-addr", address, "--advertise-client-url", address, "--endpoints", endpoints, .. flags]));
+            var options = await command.PrepareAsync(logger, stop);
+            options = options with { CacheAgeMax = TimeSpan.FromHours(1), AnswerTimeMax = Patience, StopTime = Patience, Channel = options.Channel with { ConnectTimeout = Patience } };
+            await command.ServeAsync(change(options), logger, onReady, stop);
+        });
+
+    public static Task<RunningProxy> GatewayAsync(string endpoints) => StartAsync((address, logger, onReady, stop) =>
+        new GatewayCommand(new ProxyCommandLine(GatewayFlags.Flags, ["--listen-addr", address, "--endpoints", endpoints])).RunAsync(logger, onReady, stop));
+
+    public Task<double> MetricAsync(string name) => Steps.MetricAsync(Address, "/proxy/metrics", name);
+
+    public Task UntilMetricAsync(string name, double value) => UntilAsync(async () => await MetricAsync(name) == value, $"{name} is {value}");
+
+    public void Emit(LogEvent logEvent) => _log.Enqueue(logEvent);
+
+    public Task StopAsync()
+    {
+        _stop.Cancel();
+        return _running.WaitAsync(Patience);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Client.Dispose();
+        await StopAsync();
+        _stop.Dispose();
+        _log.Where(line => line.Level >= LogEventLevel.Error).Select(line => $"{line.MessageTemplate.Text}: {line.Exception}").Should().BeEmpty();
+    }
+
+    private static async Task<RunningProxy> StartAsync(Func<string, ILogger, Action, CancellationToken, Task> run)
+    {
+        var proxy = new RunningProxy();
+        var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var logger = new LoggerConfiguration().MinimumLevel.Debug().MinimumLevel.Override("Microsoft", LogEventLevel.Fatal).WriteTo.Sink(proxy).CreateLogger();
+        proxy._running = Task.Run(() => run(proxy.Address, logger, ready.SetResult, proxy._stop.Token));
+        await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Patience);
+        return proxy;
+    }
+}
