@@ -34,6 +34,7 @@ internal static class NodeSetup
             Lanes = lanes,
             Replies = calls,
             Trace = trace,
+            OnClusterFacts = new ClusterLog(logger).OnFacts,
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };

@@ -18,6 +18,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private readonly NodeOptions _options;
     private readonly IReplies<Reply> _replies;
     private readonly ITraceSink _trace;
+    private readonly Action<ClusterFacts>? _onFacts;
     private readonly ILaneFactory _lanes;
     private readonly Action _postLeasesDue;
     private readonly Func<Instant> _clock;
@@ -33,6 +34,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private ILane<ApplyMessage>? _self;
     private AppliedState _last;
     private ClusterState _cluster;
+    private ClusterFacts _facts;
     private int _pendingEntries;
     private LogIndex _told;
     private long _bytesSinceTick;
@@ -49,6 +51,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _options = options;
         _replies = platform.Replies;
         _trace = platform.Trace;
+        _onFacts = platform.OnClusterFacts;
         _lanes = platform.Lanes;
         // If the lane is full, this message is dropped, and the next tick does the work.
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
@@ -62,6 +65,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _leases = new PrimaryLessor(options, platform.Replies, outboxes.Consensus, after => platform.Lanes.After(after, _postLeasesDue));
         _leases.Reset(applier);
         store.Publish(applier);
+        ReportFacts();
     }
 
     /// <summary>Call this once, before the lanes start.</summary>
@@ -174,6 +178,16 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         }
 
         _cluster = _applier.Cluster;
+        ReportFacts();
+    }
+
+    private void ReportFacts()
+    {
+        var facts = new ClusterFacts(_applier.Cluster.Members, _applier.Alarms, _applier.Auth.IsEnabled);
+        if (facts == _facts)
+            return;
+        _facts = facts;
+        _onFacts?.Invoke(facts);
     }
 
     private void Commit()
@@ -331,5 +345,6 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
         _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));
         _trace.Emit(new TraceEvent(TraceKind.SnapshotInstalled, snapshot.Snapshot.Index.Value));
+        ReportFacts();
     }
 }
