@@ -19,7 +19,7 @@ public sealed class QuorumLogTests
     public void NoLeader_IsLoggedAfterThreeElectionTimeouts_AndRepeatedUntilThereIsOne()
     {
         using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => false);
+        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => null);
         var logged = new List<int>();
         for (var second = 0; second < 70; second++)
         {
@@ -36,10 +36,22 @@ public sealed class QuorumLogTests
     public void Line_NamesTheMissingVoters(int connected, string message, string missing, int reachable)
     {
         using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member => member.Value == (ulong)connected);
+        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member => member.Value == (ulong)connected ? TimeSpan.Zero : null);
         log.OnTick(At(0), Leaderless);
         log.OnTick(At(3), Leaderless);
         _lines.Take().Should().ContainSingle().Which.Should().ContainAll(message, $"\"missing\":{missing}", $"\"reachable-voters\":{reachable}", "\"needed-voters\":2");
+    }
+
+    [Fact]
+    public void Voter_ThatIsConnectedButSilent_IsMissing()
+    {
+        using var logger = _lines.CreateLogger();
+        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), static _ => TimeSpan.FromHours(1));
+        log.OnTick(At(0), Leaderless);
+        log.OnProbeAnswered(new MemberId(2), At(0));
+        log.OnProbeAnswered(new MemberId(3), At(8));
+        log.OnTick(At(11), Leaderless);
+        _lines.Take().Should().ContainSingle().Which.Should().Contain("\"missing\":[\"b=http://m2:2380\"]");
     }
 
     private static Instant At(int second) => new(second * TimeSpan.TicksPerSecond);

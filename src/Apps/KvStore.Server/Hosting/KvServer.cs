@@ -78,7 +78,7 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
-        _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member) is not null);
+        _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member));
     }
 
     public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, CancellationToken stop)
@@ -161,7 +161,7 @@ internal sealed class KvServer : IAsyncDisposable
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
 
-        _network = new PeerNetwork(PeerOptions(_node.Status), PeerLog.Events(_logger, _metrics.Peers, () => _wasToldRemoved = true));
+        _network = new PeerNetwork(PeerOptions(_node.Status), PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
@@ -222,6 +222,12 @@ internal sealed class KvServer : IAsyncDisposable
         Seed = Entropy.NextSeed(),
         Tls = TlsSetup.ForPeers(_options),
     };
+
+    private PeerEvents PeerObservers()
+    {
+        var events = PeerLog.Events(_logger, _metrics.Peers, () => _wasToldRemoved = true);
+        return events with { OnRoundTrip = events.OnRoundTrip + ((peer, _) => _quorum.OnProbeAnswered(peer, _clock.Now)) };
+    }
 
     private async Task ListenForPeersAsync(PeerNetwork network)
     {

@@ -1,11 +1,12 @@
+using System.Collections.Concurrent;
 using KvStore.Node;
 using KvStore.Primitives;
 using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs which voters are missing while the member has no leader. Called only by the thread of the ticks.</summary>
-internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<MemberId, bool> isConnected)
+/// <summary>Logs which voters are missing while the member has no leader.</summary>
+internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<MemberId, TimeSpan?> connectedFor)
 {
     /// <summary>An election begins within two timeouts, so a normal one is not logged.</summary>
     private const int SilentElectionTimeouts = 3;
@@ -13,9 +14,17 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
     /// <summary>Often enough that the line is on the last screen of the log, between those of failed elections.</summary>
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
 
+    /// <summary>A frozen member keeps its connections open. It is missing when it has not answered two probes, which are sent every four seconds.</summary>
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
+
+    private readonly ConcurrentDictionary<MemberId, Instant> _answeredAt = new();
     private Instant? _leaderlessSince;
     private Instant _due;
 
+    /// <summary>Any thread.</summary>
+    public void OnProbeAnswered(MemberId member, Instant now) => _answeredAt[member] = now;
+
+    /// <summary>Only the thread of the ticks.</summary>
     public void OnTick(Instant now, NodeStatus status)
     {
         if (status.HasLeader || status.IsStopping || status.IsRemoved)
@@ -30,20 +39,23 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
         else if (now >= _due)
         {
             _due = now + RepeatAfter;
-            Log(status, now - since);
+            Log(status, now, since);
         }
     }
 
-    private void Log(NodeStatus status, TimeSpan leaderless)
+    private void Log(NodeStatus status, Instant now, Instant since)
     {
         var voters = status.Members.Where(static member => !member.IsLearner).ToArray();
-        var missing = voters.Where(member => member.Id != status.Self && !isConnected(member.Id))
+        var missing = voters.Where(member => member.Id != status.Self && !IsReachable(member.Id, now))
             .Select(static member => $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}").ToArray();
         var (reachable, needed) = (voters.Length - missing.Length, (voters.Length / 2) + 1);
         logger.Warn(
             reachable < needed
                 ? "no quorum: this member cannot reach a majority; start the missing members, or check the network"
                 : "no leader, although a majority is connected; check the logs of the other members, and that they can reach this member",
-            ("missing", missing), ("reachable-voters", reachable), ("needed-voters", needed), ("without-leader-for", leaderless));
+            ("missing", missing), ("reachable-voters", reachable), ("needed-voters", needed), ("without-leader-for", now - since));
     }
+
+    private bool IsReachable(MemberId member, Instant now) =>
+        connectedFor(member) is { } age && (age < SilenceMax || (_answeredAt.TryGetValue(member, out var answered) && now - answered < SilenceMax));
 }
