@@ -19,6 +19,9 @@ namespace KvStore.Grpc.Server;
 /// </remarks>
 internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
 {
+    /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
+    private static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(5);
+
     private readonly TlsMaterialSource _source = new(new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile), tls.OnUnreadable, tls.OnReplaced);
     private readonly ClientCertificateRules _rules = new(tls);
 
@@ -33,6 +36,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         if (await AuthenticateAsync(ssl, attempt, connection).ConfigureAwait(false) is { } reason)
         {
             tls.OnRejected?.Invoke(connection.RemoteEndPoint, reason);
+            if (attempt.MayHaveAlert)
+                await SendAlertAsync(connection).ConfigureAwait(false);
             connection.Abort(new ConnectionAbortedException("tls handshake: " + reason));
             return;
         }
@@ -78,8 +83,16 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         catch (Exception failure) when (failure is AuthenticationException or IOException or System.ComponentModel.Win32Exception or InvalidOperationException
             or System.Security.Cryptography.CryptographicException or InvalidDataException or UnauthorizedAccessException)
         {
+            attempt.MayHaveAlert = failure is AuthenticationException && attempt.Refusal is null;
             return attempt.Refusal ?? Describe(failure);
         }
+    }
+
+    /// <summary>Ends the output and waits until the transport has sent it and closed the connection. An abort would drop the alert.</summary>
+    private async Task SendAlertAsync(ConnectionContext connection)
+    {
+        await connection.Transport.Output.CompleteAsync().ConfigureAwait(false);
+        await Task.Delay(AlertWaitMax, options.Time, connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
     }
 
     private SslServerAuthenticationOptions ServerOptions(TlsMaterial material, Attempt attempt)
@@ -136,10 +149,14 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         }
     }
 
-    /// <summary>The result of the validation callback in one handshake.</summary>
+    /// <summary>How one handshake failed.</summary>
     private sealed class Attempt
     {
+        /// <summary>The result of the validation callback.</summary>
         public string? Refusal { get; set; }
+
+        /// <summary>True if OpenSSL itself refused, for example the version or the ciphers. It then writes an alert with the cause.</summary>
+        public bool MayHaveAlert { get; set; }
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
