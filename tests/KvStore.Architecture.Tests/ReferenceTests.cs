@@ -73,6 +73,8 @@ public sealed class ReferenceTests
     {
         using var file = new PEReader(File.OpenRead(path));
         var metadata = file.GetMetadataReader();
-        return [.. metadata.AssemblyReferences.Select(handle => ReferenceGraph.ShortName(metadata.GetString(metadata.GetAssemblyReference(handle).Name)))];
+        var names = metadata.AssemblyReferences.Select(handle => metadata.GetString(metadata.GetAssemblyReference(handle).Name));
+        // Microsoft's Aspire.Hosting is not KvStore.Aspire.Hosting.
+        return [.. names.Where(name => name.StartsWith("KvStore.", StringComparison.Ordinal)).Select(ReferenceGraph.ShortName)];
     }
 }
