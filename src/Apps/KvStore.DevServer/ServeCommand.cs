@@ -18,6 +18,7 @@ internal sealed class ServeCommand : Command
     private const int ExitUsage = 2;
 
     private readonly Dictionary<string, string> _unreadVariables;
+    private readonly Argument<string[]> _unknownWords = new("unknown") { Hidden = true };
     private readonly Option<string> _name;
     private readonly Option<string> _listen;
     private readonly Option<string> _advertise;
@@ -31,7 +32,7 @@ internal sealed class ServeCommand : Command
         _advertise = AddFlag("advertise-client-urls", "", "URLs in the member list, if they differ from the URLs to listen on.");
         Add(new VersionOption());
         Add(new HelpOption());
-        TreatUnmatchedTokensAsErrors = false;
+        Add(_unknownWords);
         SetAction(RunAsync);
     }
 
@@ -48,7 +49,7 @@ internal sealed class ServeCommand : Command
     {
         var log = line.InvocationConfiguration.Error;
         log.WriteLine(Notice);
-        if (line.UnmatchedTokens.Concat(_unreadVariables.Keys).FirstOrDefault() is { } unsupported)
+        if ((line.GetValue(_unknownWords) ?? []).Concat(_unreadVariables.Keys).FirstOrDefault() is { } unsupported)
         {
             // Without the value, which may be a password.
             log.WriteLine($"{unsupported.Split('=')[0]} is not supported here; remove it. {Advice}");

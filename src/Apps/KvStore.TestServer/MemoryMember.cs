@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Reflection;
 using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform;
@@ -28,7 +29,8 @@ internal sealed class MemoryMember : IAsyncDisposable
 
     public MemoryMember(MemberState state)
     {
-        var api = new ApiOptions { Time = TimeProvider.System };
+        var release = typeof(MemoryMember).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion;
+        var api = new ApiOptions { Time = TimeProvider.System, Release = release };
         var peers = new NoPeers();
         var started = Stopwatch.GetTimestamp();
         _calls = new PendingCalls(api);
