@@ -6,9 +6,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 readonly CACHE="$PWD/.cache"
 readonly CONFIGURATION=Release
 readonly SYMBOLS=${SYMBOLS:-false}
-readonly SERVER="src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/kvstore"
 readonly CTL=".cache/kvctl/kvctl"
 readonly QUICK="$CACHE/programs/bin"
+readonly SERVER="$QUICK/KvStore.Server/release/kvstore"
 readonly SIMULATOR="tests/KvStore.Simulator/bin/$CONFIGURATION/net10.0/kvstore-simulator"
 readonly TESTS="tests/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
 readonly BENCHMARKS="tests/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
@@ -22,13 +22,16 @@ usage() {
 ./build.sh test [--times] [NAME]
                                 build, then run every test, or only the test projects with NAME in their name;
                                 --times shows where the time goes
+./build.sh test-machines [NAME] make the release, then test it and the guides in containers, or run only the test classes with NAME
+                                in their name; needs root on Debian, and installs podman
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
                                 `bench breakdown` shows where the time of a put and of a range goes
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
-./build.sh publish              build, then make a release: kvstore and kvctl as native programs in .cache/publish
-./build.sh pack                 build, then make the client's NuGet packages in .cache/packages
+./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
+./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
+./build.sh pack                 make only the NuGet packages, in .cache/packages
 ./build.sh version              print the version of this commit
 TXT
 }
@@ -52,22 +55,32 @@ as_root() {
   fi
 }
 
-need_openssl() {
-  command -v openssl >/dev/null 2>&1 && return
-  say "installing openssl (for the certificates)"
-  if command -v apt-get >/dev/null 2>&1; then as_root apt-get update -qq && as_root apt-get install -y -qq openssl >/dev/null
-  elif command -v dnf >/dev/null 2>&1; then as_root dnf install -y -q openssl
-  elif command -v brew >/dev/null 2>&1; then brew install openssl
-  else die "install openssl by hand, then run this command again"
+# Asks first if there is a terminal. `run` and `cluster` never install anything.
+# $1 = the purpose, the rest = package names
+install_packages() {
+  local purpose=$1 answer; shift
+  if [ -t 0 ]; then
+    read -rp "Install $* ($purpose)? [y/N] " answer
+    [[ "$answer" = [yY]* ]] || return 1
   fi
+  say "installing $* ($purpose)"
+  if command -v apt-get >/dev/null 2>&1; then as_root apt-get update -qq && as_root apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+  elif command -v dnf >/dev/null 2>&1; then as_root dnf install -y -q "$@"
+  elif command -v brew >/dev/null 2>&1; then brew install "$@"
+  else return 1
+  fi
+}
+
+# $1 = a program whose package has the same name, $2 = the purpose
+need_program() {
+  command -v "$1" >/dev/null 2>&1 || install_packages "$2" "$1" || die "install $1, then run this command again"
 }
 
 # Native programs are linked by the platform's own tools.
 need_linker() {
   command -v clang >/dev/null 2>&1 || command -v gcc >/dev/null 2>&1 && return
-  command -v apt-get >/dev/null 2>&1 || return 0
-  say "installing gcc (to link native programs)"
-  (as_root apt-get update -qq && as_root apt-get install -y -qq --no-install-recommends gcc libc6-dev >/dev/null) || say "gcc could not be installed"
+  command -v apt-get >/dev/null 2>&1 && [ -z "${linker_refused:-}" ] || return 0
+  (install_packages "to link native programs" gcc libc6-dev) || { linker_refused=true; say "gcc was not installed"; }
 }
 
 # Downloads packages without installing them (a package of a server would start a service) and unpacks them.
@@ -126,6 +139,14 @@ need_promtool() {
   mkdir -p "$folder/usr/bin"
   mv "$folder.new/usr/bin/promtool" "$folder/usr/bin/"
   rm -rf "$folder.new"
+}
+
+# Debian has no package of Kubernetes' servers; conda-forge has.
+need_kubernetes() {
+  [ ! -x "$CACHE/kubernetes/bin/kube-apiserver" ] || return 0
+  say "fetching Kubernetes for the tests of its manifests"
+  micromamba create -y -q -p "$CACHE/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >/dev/null ||
+    say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
 }
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
@@ -193,7 +214,7 @@ both_fast() {
 # of their own: the next whole build looks at the code again.
 programs() {
   local log="$CACHE/programs.log" ctl="${CTL%/*}"
-  if [ ! -x "$QUICK/KvStore.Server/release/kvstore" ] || [ -n "$(changed_since "$QUICK.made")" ]; then
+  if [ ! -x "$SERVER" ] || [ -n "$(changed_since "$QUICK.made")" ]; then
     need_dotnet
     mkdir -p "$QUICK"
     say "building kvstore and kvctl: about half a minute at the first time, and a download of packages"
@@ -234,16 +255,15 @@ Talk to it from another terminal:
 Ctrl-C stops it.
 
 TXT
-  exec "$QUICK/KvStore.Server/release/kvstore" --log-format console "${arguments[@]}"
+  exec "$SERVER" --log-format console "${arguments[@]}"
 }
 
 cluster() {
   local members=${1:-3}
   [[ "$members" =~ ^[1-9]$ ]] || die "the number of members is 1 to 9, not '$members'"
-  need_openssl
-  build
-  fast_ctl
-  exec deploy/certs/local-cluster.sh "$members" "$PWD/$SERVER" "$PWD/$CTL" "$PWD/.kvstore-cluster"
+  command -v openssl >/dev/null 2>&1 || die "install openssl (for the certificates), then run this command again"
+  programs
+  exec deploy/certs/local-cluster.sh "$members" "$SERVER" "$PWD/$CTL" "$PWD/.kvstore-cluster"
 }
 
 # etcd and the clients come over the network while the compiler works. Others that install packages must be done before.
@@ -257,7 +277,7 @@ fetch_peers() {
 run_tests() {
   local options=() projects=() fetching
   if [ "${1:-}" = --times ]; then options=(--times); shift; fi
-  need_openssl
+  need_program openssl "for the certificates"
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_ETCD_OLD_DIR="$CACHE/etcd-old/usr/bin" KVSTORE_PROMTOOL_DIR="$CACHE/prometheus/usr/bin"
   if [ -n "${1:-}" ]; then
     mapfile -t projects < <(find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort)
@@ -286,11 +306,13 @@ fresh_server() {
 
 # What is deployed: both programs in one folder.
 publish() {
-  fresh_server
+  build src/Apps/Programs.slnf
+  say "compiling kvstore and kvctl ahead of time: a few minutes if they have changed"
+  ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
   fast_ctl
   cp -r "$CACHE/kvctl/." "$CACHE/publish"
   [ ! -e "$CACHE/publish/kvstore.dll" ] || say "without a linker and the native compiler's package: these programs need .NET's runtime (aspnetcore-runtime-10.0)"
-  say "the release is in $CACHE/publish"
+  say "the programs are in $CACHE/publish"
 }
 
 version() {
@@ -298,11 +320,60 @@ version() {
   dotnet msbuild src/Apps/KvStore.Ctl -t:FindReleaseVersion -getProperty:PackageVersion
 }
 
-# The client and what it stands on: the projects that say IsPackable.
+# The projects that say IsPackable, and kvctl. They are built in a folder of their own, because only packages contain their commit.
+# The symbols are inside the assemblies: a debugger then needs no symbol server.
 pack() {
-  build
-  dotnet pack KvStore.sln -c "$CONFIGURATION" --no-build -nologo -v quiet >&2 || die "packing failed"
+  local solution="$CACHE/pack/Packages.slnx" release
+  release=$(version)
+  say "making the NuGet packages of $release"
+  rm -rf "$CACHE/packages" "$CACHE/pack/publish"
+  mkdir -p "$CACHE/pack"
+  { echo '<Solution>'; printf '<Project Path="../../%s" />\n' src/*/*/*.csproj deploy/package/tool/*.csproj; echo '</Solution>'; } >"$solution"
+  KVSTORE_VERSION=$release sdk pack "$solution" --artifacts-path "$CACHE/pack" -p:Packaging=true -p:RunAnalyzers=false -p:UseAppHost=false \
+    -p:DebugType=embedded -p:ContinuousIntegrationBuild=true -p:WarnOnPackingNonPackableProject=false >&2 || die "packing failed"
   ls "$CACHE/packages"
+}
+
+# artifacts/ is replaced only when all of the release is made.
+package() {
+  local folder="$CACHE/artifacts" kinds=(archive bill) kind release
+  [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
+  if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
+  need_program jq "to write the image and the bill of materials"
+  release=$(version)
+  [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $release does not show"
+  publish
+  [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"
+  pack >/dev/null
+  rm -rf "$folder"
+  cp -r "$CACHE/packages" "$folder"
+  for kind in "${kinds[@]}"; do
+    say "running deploy/package/make-$kind.sh"
+    "deploy/package/make-$kind.sh" "$CACHE/publish" "$release" "$folder" >/dev/null
+  done
+  (cd "$folder" && sha256sum -- * >SHA256SUMS)
+  rm -rf artifacts
+  mv "$folder" artifacts
+  du --si --apparent-size artifacts/*
+}
+
+# $1 = a part of the names of test classes, or nothing for all
+test_machines() {
+  local classes project suite failed=0
+  classes=$(find tests/machines -name '*Tests.cs' -iname "*${1:-}*")
+  [ -n "$classes" ] || die "no test class has '$1' in its name; there are: $(find tests/machines -name '*Tests.cs' -printf '%f ' | sed 's/\.cs//g')"
+  export KVSTORE_SUITES=${KVSTORE_SUITES:-bookworm trixie} KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin"
+  for suite in bookworm $KVSTORE_SUITES; do tests/machines/prepare.sh "$suite"; done
+  need_etcd
+  [[ "$classes" != *Kubernetes* ]] || need_kubernetes
+  [[ "$classes" != *ImageTests* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
+    install_packages "to test the Compose file" podman-compose golang-github-containernetworking-plugin-dnsname aardvark-dns || say "the test of Compose will fail"
+  package
+  for project in $(cut -d/ -f3 <<<"$classes" | sort -u); do
+    build "tests/machines/$project"
+    "tests/machines/$project/bin/$CONFIGURATION/net10.0/$project" ${1:+-class "*$1*"} </dev/null || failed=1
+  done
+  return $failed
 }
 
 bench() {
@@ -320,11 +391,13 @@ case "${1:-help}" in
   run) shift; run "$@" ;;
   cluster) shift; cluster "$@" ;;
   test) shift; run_tests "$@" ;;
+  test-machines) shift; test_machines "$@" ;;
   simulate) shift; simulate "$@" ;;
   bench) shift; bench "$@" ;;
   build) build; fast_ctl ;;
   publish) publish ;;
   pack) pack ;;
+  package) package ;;
   version) version ;;
   help | -h | --help) usage ;;
   *) usage >&2; exit 2 ;;

@@ -1,7 +1,7 @@
 # syntax=docker/dockerfile:1
-# An image with kvstore and kvctl. Build it from the root of the checkout:
-#   docker build -f deploy/docker/Dockerfile -t kvstore .
-# The programs are native, so the final image needs no .NET.
+# Builds the image on a machine without .NET or without Linux; `./build.sh package` makes a smaller one. From the root of the checkout:
+#   docker build -f deploy/docker/Dockerfile -t localhost/kvstore .
+# The build does not see git. To give the programs a version, add --build-arg KVSTORE_VERSION=VERSION.
 ARG BASE=ubuntu:24.04
 
 FROM ${BASE} AS build
@@ -11,6 +11,7 @@ RUN apt-get update \
 ENV DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1
 WORKDIR /source
 COPY . .
+ARG KVSTORE_VERSION
 RUN dotnet publish src/Apps/KvStore.Server -c Release -p:HandOut=Native -o /out -nologo -v quiet \
  && dotnet publish src/Apps/KvStore.Ctl -c Release -p:HandOut=Native -o /out -nologo -v quiet
 
@@ -22,13 +23,13 @@ RUN apt-get update \
  && chmod 0700 /var/lib/kvstore
 COPY --from=build /out /opt/kvstore
 RUN ln -s /opt/kvstore/kvstore /opt/kvstore/kvctl /usr/local/bin/
-ENV ETCD_DATA_DIR=/var/lib/kvstore
+ENV ETCD_DATA_DIR=/var/lib/kvstore ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_ADVERTISE_CLIENT_URLS=http://localhost:2379
 USER 10379:10379
 WORKDIR /var/lib/kvstore
 VOLUME /var/lib/kvstore
 EXPOSE 2379 2380
 # After SIGTERM the member hands its leadership over, and exits within two seconds.
 STOPSIGNAL SIGTERM
-# Set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY, so that kvctl can connect.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s --retries=3 CMD ["kvctl", "endpoint", "health"]
+# With TLS, set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY, so that kvctl can connect.
+HEALTHCHECK --interval=10s --timeout=10s --start-period=60s --retries=3 CMD ["kvctl", "endpoint", "health"]
 ENTRYPOINT ["kvstore"]

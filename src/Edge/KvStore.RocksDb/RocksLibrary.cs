@@ -23,6 +23,9 @@ public static class RocksLibrary
 
     internal static string Bundled => Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsMacOS() ? "librocksdb.dylib" : "librocksdb.so");
 
+    /// <summary>The .NET tools have one library for each kind of processor.</summary>
+    private static string BundledWithTool => Path.Combine(AppContext.BaseDirectory, $"librocksdb-{RuntimeInformation.ProcessArchitecture}.so");
+
     /// <summary>The file names in distributions.</summary>
     internal static IEnumerable<string> Candidates(bool macOs)
     {
@@ -42,7 +45,7 @@ public static class RocksLibrary
 
     private static Loaded Load()
     {
-        foreach (var candidate in Candidates(OperatingSystem.IsMacOS()).Prepend(Bundled))
+        foreach (var candidate in Candidates(OperatingSystem.IsMacOS()).Prepend(BundledWithTool).Prepend(Bundled))
         {
             if (NativeLibrary.TryLoad(candidate, typeof(RocksLibrary).Assembly, null, out var handle))
                 return new Loaded(candidate, handle);

@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# Makes FOLDER/kvstore-VERSION.oci.tar, the image localhost/kvstore with the tags VERSION and latest. Needs no container engine and no root.
+#
+#   make-image.sh PROGRAMS VERSION FOLDER
+#
+# The image has one layer: the programs, and the libraries of this machine that they were linked with. image.json has its settings.
+set -euo pipefail
+shopt -s inherit_errexit
+[ $# = 3 ] || { echo "usage: make-image.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
+programs=$1 version=$2 folder=$3
+here=$(dirname "${BASH_SOURCE[0]}")
+readonly USER_ID=10379
+umask 022
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/root image=$work/image
+
+add_system() {
+  local package
+  mkdir -p "$root"/{etc/ssl/certs,usr/lib/ssl,var/lib/dpkg/status.d,tmp}
+  "$here/system-files.sh" "$programs" files | xargs -I {} install -D {} "$root{}"
+  # Scanners for vulnerabilities read os-release and status.d.
+  cp -L /etc/os-release "$root/etc/"
+  "$here/system-files.sh" "$programs" packages | while read -r package; do
+    dpkg-query --status "$package" >"$root/var/lib/dpkg/status.d/${package%:*}"
+    install -D -m 644 {,"$root"}"/usr/share/doc/${package%:*}/copyright"
+  done
+  # Only the public CAs: this machine's own bundle may have private ones.
+  awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
+  ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
+  ln -s /etc/ssl/certs "$root/usr/lib/ssl/certs"
+  printf '%s\n' root:x:0:0::/:/bin/sh "kvstore:x:$USER_ID:$USER_ID::/var/lib/kvstore:/bin/sh" >"$root/etc/passwd"
+  printf '%s\n' root:x:0: "kvstore:x:$USER_ID:" >"$root/etc/group"
+  echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
+  chmod 1777 "$root/tmp"
+}
+
+add_programs() {
+  install -D -t "$root/opt/kvstore" "$programs"/{kvstore,kvctl,*.so}
+  install -D -m 644 "$here/../../LICENSE" "$root/usr/share/doc/kvstore/copyright"
+  mkdir -p "$root/usr/local/bin"
+  ln -s /opt/kvstore/{kvstore,kvctl} "$root/usr/local/bin/"
+}
+
+# A new volume gets the owner of the folder that it covers, so that one folder belongs to the user.
+write_layer() {
+  tar -C "$root" --sort=name --numeric-owner --owner=0 --group=0 -cf "$work/layer" .
+  mkdir -m 700 "$root/var/lib/kvstore"
+  tar -C "$root" --numeric-owner --owner=$USER_ID --group=$USER_ID -rf "$work/layer" ./var/lib/kvstore
+}
+
+digest() { sha256sum "$1" | cut -d' ' -f1; }
+
+# Stores standard input as a blob of the media type $1, and prints its descriptor.
+blob() {
+  local sum
+  cat >"$work/blob"
+  sum=$(digest "$work/blob")
+  jq -nc --arg type "$1" --arg sum "$sum" --argjson size "$(stat -c %s "$work/blob")" '{mediaType: $type, digest: "sha256:\($sum)", $size}'
+  mv "$work/blob" "$image/blobs/sha256/$sum"
+}
+
+# An OCI layout with Docker's media types, because OCI's have no health check. Engines that do not accept this read manifest.json.
+write_layout() {
+  local layer config manifest type=application/vnd.docker.distribution.manifest.v2+json
+  mkdir -p "$image/blobs/sha256"
+  layer=$(gzip -n <"$work/layer" | blob application/vnd.docker.image.rootfs.diff.tar.gzip)
+  config=$(jq -c --arg version "$version" --arg architecture "$(dpkg --print-architecture)" --arg layer "$(digest "$work/layer")" '
+    (now | todate) as $created
+    | {$created, $architecture, os: "linux", config: (.Labels["org.opencontainers.image.version"] = $version),
+       rootfs: {type: "layers", diff_ids: ["sha256:\($layer)"]}, history: [{$created, created_by: "make-image.sh"}]}' "$here/image.json" |
+    blob application/vnd.docker.container.image.v1+json)
+  manifest=$(jq -sc --arg type $type '{schemaVersion: 2, mediaType: $type, config: .[0], layers: .[1:]}' <<<"$config $layer" | blob $type)
+
+  echo '{"imageLayoutVersion":"1.0.0"}' >"$image/oci-layout"
+  jq -c --arg version "$version" '{schemaVersion: 2, manifests: ["localhost/kvstore:\($version, "latest")" as $name
+    | .annotations = {"io.containerd.image.name": $name, "org.opencontainers.image.ref.name": $name}]}' <<<"$manifest" >"$image/index.json"
+  jq -sc --arg version "$version" 'map("blobs/" + (.digest | sub(":"; "/")))
+    | [{Config: .[0], Layers: .[1:], RepoTags: ["localhost/kvstore:\($version, "latest")"]}]' <<<"$config $layer" >"$image/manifest.json"
+}
+
+add_system
+add_programs
+write_layer
+write_layout
+tar -C "$image" --owner=0 --group=0 -cf "$folder/kvstore-$version.oci.tar" oci-layout index.json manifest.json blobs
