@@ -1,10 +1,4 @@
-# Three members with TLS. First create two secrets with tls.crt, tls.key and ca.crt, by cert-manager, or by make-certs.sh and
-# `kubectl create secret generic`:
-#   kvstore-server   for the names *.kvstore-peers.NAMESPACE.svc, *.kvstore-peers.NAMESPACE.svc.cluster.local, kvstore, kvstore.NAMESPACE.svc, localhost,
-#                    127.0.0.1; for servers and clients, because members use it for connections in both directions
-#   kvstore-client   for clients; kvctl uses it inside the pods
-# To change the number of members, change replicas and ETCD_INITIAL_CLUSTER. Before you add a member to a running cluster, run
-# `kvctl member add`, and start it with --initial-cluster-state existing.
+# Three members with TLS. docs/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -23,6 +17,9 @@ spec:
       labels: {app.kubernetes.io/name: kvstore}
     spec:
       terminationGracePeriodSeconds: 30
+      automountServiceAccountToken: false
+      # A service named etcd would otherwise add variables that look like flags.
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 10379
@@ -30,15 +27,23 @@ spec:
         fsGroup: 10379
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app.kubernetes.io/name: kvstore}
+      # Each member gets its own node. Members share one only if there are too few nodes.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: kvstore}
       containers:
         - name: kvstore
-          image: kvstore:latest
+          image: localhost/kvstore:latest
+          # With the default for `latest`, a node would not use an image that was loaded into it.
+          imagePullPolicy: IfNotPresent
+          envFrom:
+            - configMapRef: {name: kvstore-settings}
+            # members.sh writes this one. It is not among the manifests, so applying them again does not reset it.
+            - configMapRef: {name: kvstore-members, optional: true}
           env:
             - name: ETCD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -52,7 +57,7 @@ spec:
             - {name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).kvstore-peers.$(NAMESPACE).svc:2379"}
             - {name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).kvstore-peers.$(NAMESPACE).svc:2380"}
             - name: ETCD_INITIAL_CLUSTER
-              value: "kvstore-0=https://kvstore-0.kvstore-peers.$(NAMESPACE).svc:2380,kvstore-1=https://kvstore-1.kvstore-peers.$(NAMESPACE).svc:2380,kvstore-2=https://kvstore-2.kvstore-peers.$(NAMESPACE).svc:2380"
+              value: "kvstore-0=https://kvstore-0.kvstore-peers.$(NAMESPACE).svc:2380,kvstore-1=https://kvstore-1.kvstore-peers.$(NAMESPACE).svc:2380,kvstore-2=https://kvstore-2.kvstore-peers.$(NAMESPACE).svc:2380$(FURTHER_MEMBERS)"
             - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: kvstore}
             - {name: ETCD_CERT_FILE, value: /certs/server/tls.crt}
             - {name: ETCD_KEY_FILE, value: /certs/server/tls.key}
@@ -88,7 +93,8 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            requests: {cpu: "1", memory: 2Gi}
+            # Three members fit on one small node. For production, request a whole processor and as much memory as the limit.
+            requests: {cpu: 200m, memory: 256Mi}
             limits: {memory: 4Gi}
           securityContext:
             allowPrivilegeEscalation: false

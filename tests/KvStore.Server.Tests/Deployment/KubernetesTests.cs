@@ -41,7 +41,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         using var secret = new TestFolder();
         foreach (var arguments in new[] { new[] { "ca" }, ["member", "tls", "localhost"] })
             await TestCertificates.MakeAsync(secret.Path, arguments);
-        var environment = new Dictionary<string, string>(StringComparer.Ordinal);
+        var environment = ((YamlMappingNode)Documents("settings.yaml").Single()["data"]).ToDictionary(pair => pair.Key.ToString(), pair => pair.Value.ToString());
         foreach (var variable in ((YamlSequenceNode)Container()["env"]).Cast<YamlMappingNode>())
         {
             var value = variable.Children.TryGetValue("value", out var given) ? given.ToString() : ValueFrom((YamlMappingNode)variable["valueFrom"]);

@@ -1,0 +1,177 @@
+#!/usr/bin/env bash
+# Changes the members of the StatefulSet kvstore in kubectl's current namespace (docs/KUBERNETES.md). If it is interrupted, run it again.
+set -euo pipefail
+
+usage() {
+  cat >&2 <<'TXT'
+members.sh rejoin POD      delete the volume of a broken member, and add the pod as a new member
+members.sh scale N         add or remove members, one at a time, until there are N (3 to 9)
+members.sh restore FILE    stop all members, and start them with the data of a snapshot
+TXT
+  exit 2
+}
+
+readonly FOUNDERS=3 VOLUME=/var/lib/kvstore
+readonly CHANGE_SECONDS=60 START_SECONDS=600
+
+say() { printf 'members.sh: %s\n' "$*" >&2; }
+die() { say "$@"; exit 1; }
+field() { kubectl get statefulset kvstore -o "jsonpath={$1}"; }
+
+# Repeats a command for $1 seconds at most, until it succeeds.
+retry() {
+  local end=$((SECONDS + $1)) output; shift
+  until output=$("$@" 2>&1); do
+    [ $SECONDS -lt $end ] || die "gave up at '$*': $output"
+    sleep 1
+  done
+}
+
+# ---- members, by the number of their pod --------------------------------------------------------------------------------
+
+url() { echo "https://kvstore-$1.kvstore-peers.$namespace.svc:2380"; }
+is_healthy() { kubectl exec "kvstore-$1" -- kvctl endpoint health >/dev/null 2>&1; }
+kvctl() { kubectl exec "kvstore-$contact" -- kvctl "$@"; }
+listed() { kvctl member list | awk -F ', ' -v url="$(url "$1")" '$4 == url'; }
+is_voting() { [[ "$(listed "$1")" = *', started, '*', false' ]] && is_healthy "$1"; }
+
+# Prints ",name=URL" for the members from $1 up to, but without, $2.
+entries() {
+  local n
+  for ((n = $1; n < $2; n++)); do printf ',kvstore-%s=%s' "$n" "$(url "$n")"; done
+}
+
+# Chooses the pod that kvctl runs in, among the first $1.
+find_contact() {
+  for ((contact = 0; contact < $1; contact++)); do ! is_healthy $contact || return 0; done
+  die "no member is healthy. If a majority has lost its data, restore a snapshot."
+}
+
+# From now on, a pod with an empty volume joins the cluster of $1 members instead of founding one.
+record_size() {
+  size=$1
+  kubectl apply -f - >/dev/null <<YAML
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: kvstore-members, labels: {app.kubernetes.io/name: kvstore}}
+data: {ETCD_INITIAL_CLUSTER_STATE: existing, FURTHER_MEMBERS: "$(entries $FOUNDERS "$size")"}
+YAML
+}
+
+# A learner does not count for the majority, so a pod that does not start does no harm.
+add_member() {
+  local member
+  member=$(listed "$1") || return
+  [ -n "$member" ] || kvctl member add "kvstore-$1" --learner --auto-promote --peer-urls "$(url "$1")"
+}
+
+remove_member() {
+  local member
+  member=$(listed "$1") || return
+  [ -z "$member" ] || kvctl member remove "${member%%,*}"
+}
+
+delete_volume() { kubectl delete --ignore-not-found "persistentvolumeclaim/data-kvstore-$1" "pod/kvstore-$1"; }
+set_replicas() { kubectl scale statefulset kvstore --replicas "$1" >/dev/null; }
+
+wait_until_voting() {
+  say "waiting until kvstore-$1 votes; 'kubectl logs kvstore-$1' shows what it does"
+  retry $START_SECONDS is_voting "$1"
+}
+
+# ---- commands -----------------------------------------------------------------------------------------------------------
+
+rejoin() {
+  local n=${1#kvstore-}
+  [[ "$1" =~ ^kvstore-[0-8]$ ]] && [ "$n" -lt "$size" ] || die "'$1' is not a member; give one of kvstore-0 to kvstore-$((size - 1))"
+  find_contact "$size"
+  ! is_healthy "$n" || die "$1 is healthy, so its volume stays"
+  record_size "$size"
+  retry $CHANGE_SECONDS remove_member "$n"
+  # Before the addition: the old pod could otherwise join with the volume that is about to be deleted.
+  delete_volume "$n"
+  retry $CHANGE_SECONDS add_member "$n"
+  wait_until_voting "$n"
+}
+
+scale() {
+  local n
+  [[ "$1" =~ ^[3-9]$ ]] || die "the number of members is 3 to 9, not '$1'"
+  find_contact "$1"
+  for ((n = size - 1; n >= $1; n--)); do
+    retry $CHANGE_SECONDS remove_member $n
+    set_replicas $n
+    delete_volume $n
+    record_size $n
+  done
+  # Begins with the last recorded member, whose addition may have been interrupted.
+  for ((n = size - 1; n < $1; n++)); do
+    record_size $((n + 1))
+    retry $CHANGE_SECONDS add_member $n
+    set_replicas $((n + 1))
+    wait_until_voting $n
+  done
+}
+
+# Starts a pod that holds the volume of member $1 and does nothing.
+open_volume() {
+  kubectl apply -f - <<YAML
+apiVersion: v1
+kind: Pod
+metadata: {name: kvstore-restore-$1, labels: {app.kubernetes.io/name: kvstore-restore}}
+spec:
+  terminationGracePeriodSeconds: 1
+  automountServiceAccountToken: false
+  securityContext: $(field .spec.template.spec.securityContext)
+  tolerations: $(field .spec.template.spec.tolerations)
+  imagePullSecrets: $(field .spec.template.spec.imagePullSecrets)
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data-kvstore-$1}}]
+  containers:
+    - name: restore
+      image: $(field '.spec.template.spec.containers[0].image')
+      imagePullPolicy: IfNotPresent
+      command: [sleep, infinity]
+      securityContext: $(field '.spec.template.spec.containers[0].securityContext')
+      volumeMounts: [{name: data, mountPath: $VOLUME}]
+YAML
+  kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/kvstore-restore-$1"
+}
+
+close_volumes() { kubectl delete pods -l app.kubernetes.io/name=kvstore-restore; }
+
+# The old data is moved only when every volume has the new data. After a failure before that, the old cluster starts again.
+restore() {
+  local n now cluster
+  [ -f "$1" ] && [ -r "$1" ] || die "cannot read the file '$1'"
+  now=$(date -u +%Y%m%dT%H%M%SZ) cluster=$(entries 0 "$size") replicas=$(field .spec.replicas)
+  trap 'close_volumes; set_replicas "$replicas"; say "the restore failed; the data is unchanged"' EXIT
+  set_replicas 0
+  kubectl delete pods -l app.kubernetes.io/name=kvstore --ignore-not-found
+  for ((n = 0; n < size; n++)); do
+    open_volume $n
+    kubectl exec -i "kvstore-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
+      kvctl snapshot restore restore.db --data-dir restored --name kvstore-$n --initial-advertise-peer-urls $(url $n) \
+        --initial-cluster ${cluster#,} --initial-cluster-token restored-$now --bump-revision 1000000000 --mark-compacted" <"$1"
+  done
+  trap 'say "the restore is incomplete, and the members are stopped; run it again"' EXIT
+  for ((n = 0; n < size; n++)); do
+    kubectl exec "kvstore-restore-$n" -- sh -ec "cd $VOLUME; [ ! -e data ] || mv data data-before-$now; mv restored data"
+  done
+  close_volumes
+  record_size "$size"
+  set_replicas "$size"
+  trap - EXIT
+  contact=0
+  for ((n = 0; n < size; n++)); do wait_until_voting $n; done
+}
+
+[ $# = 2 ] && [[ "$1" =~ ^(rejoin|scale|restore)$ ]] || usage
+namespace=$(field .metadata.namespace)
+further=$(kubectl get configmap kvstore-members --ignore-not-found -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
+size=$((FOUNDERS + ${#further}))
+case $1 in
+  rejoin) rejoin "$2" ;;
+  scale) scale "$2" ;;
+  restore) restore "$2" ;;
+esac
+kvctl member list -w table

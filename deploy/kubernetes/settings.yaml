@@ -1,0 +1,9 @@
+# Add further flags of all members here, as variables. They count from the next `kubectl rollout restart statefulset/kvstore`.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kvstore-settings
+  labels: {app.kubernetes.io/name: kvstore}
+data:
+  # Leave this empty. members.sh overrides it with the members after the third.
+  FURTHER_MEMBERS: ""
