@@ -1,0 +1,28 @@
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>The files that <c>./build.sh package</c> has written.</summary>
+internal static class Release
+{
+    public const string LatestImage = "localhost/kvstore:latest";
+
+    private static readonly Lazy<Task<string>> Loading = new(() => Podman.CommandAsync("load", "--input", FileOf("*.oci.tar")));
+
+    public static string Folder { get; } = Path.Combine(Checkout.Root, "artifacts");
+
+    public static string Version => Path.GetFileName(FileOf("*.deb")).Split('_')[1];
+
+    public static string Image => "localhost/kvstore:" + Version;
+
+    /// <summary>The option that shows a container the files in /release.</summary>
+    public static string Mount => $"--volume={Folder}:/release:ro";
+
+    /// <summary>The systems to install on, by their names in prepare.sh.</summary>
+    public static string[] Suites { get; } =
+        (Environment.GetEnvironmentVariable("KVSTORE_SUITES") ?? Podman.DefaultSuite).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
+    public static string FileOf(string pattern) => Directory.EnumerateFiles(Folder, pattern).Single();
+
+    public static Task LoadImageAsync() => Loading.Value;
+}

@@ -1,0 +1,81 @@
+using System.IO.Compression;
+using System.Reflection.PortableExecutable;
+using System.Text.Json.Nodes;
+using System.Xml.Linq;
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+public sealed class ReleaseFilesTests
+{
+    [Fact]
+    public async Task Checksums_CoverEveryFile_AndAllHaveOneVersion()
+    {
+        var files = Directory.GetFiles(Release.Folder).Select(Path.GetFileName).Where(name => name != "SHA256SUMS").ToArray();
+
+        var verified = await Host.RunAsync("env", "-C", Release.Folder, "LC_ALL=C", "sha256sum", "--check", "SHA256SUMS");
+
+        verified.Split(": OK\n", StringSplitOptions.RemoveEmptyEntries).Should().BeEquivalentTo(files);
+        Assert.All(files, name => name.Should().Contain(Release.Version));
+    }
+
+    [Fact]
+    public void BillOfMaterials_NamesPackagesRuntimeAndSystemLibraries()
+    {
+        var bill = JsonNode.Parse(File.ReadAllText(Release.FileOf("*.cdx.json")))!;
+
+        $"{bill["bomFormat"]} {bill["metadata"]!["component"]!["version"]}".Should().Be("CycloneDX " + Release.Version);
+        bill["components"]!.AsArray().Select(component => component!["name"]!.ToString())
+            .Should().Contain(["RocksDB", "Google.Protobuf", "Serilog", "HdrHistogram", "Microsoft.NETCore.App", "libc6"]).And.NotContain("FluentAssertions");
+    }
+
+    [Fact]
+    public void NuGetPackages_HaveReadmeLicenceCommitAndSymbols()
+    {
+        var packages = Directory.GetFiles(Release.Folder, "*.nupkg");
+        packages.Should().Contain(PackageOf("KvStore.Client", Release.Version));
+        Assert.All(packages, path =>
+        {
+            using var package = ZipFile.OpenRead(path);
+            using var specification = package.Entries.Single(entry => Path.GetExtension(entry.Name) == ".nuspec").Open();
+            var elements = XDocument.Load(specification).Descendants().ToLookup(element => element.Name.LocalName);
+
+            package.Entries.Select(entry => entry.FullName).Should().Contain([elements["readme"].Single().Value, "LICENSE"]);
+            elements["license"].Single().Value.Should().Be("Apache-2.0");
+            ((string?)elements["repository"].Single().Attribute("commit")).Should().HaveLength(40);
+            foreach (var dependency in elements["dependency"].Where(element => IsOurs(element.Attribute("id")!.Value)))
+                packages.Should().Contain(PackageOf(dependency.Attribute("id")!.Value, dependency.Attribute("version")!.Value.Trim('[', ']')));
+            package.Entries.Where(entry => IsOurs(entry.Name) && Path.GetExtension(entry.Name) == ".dll").Should().NotBeEmpty().And.OnlyContain(entry => HasSymbols(entry));
+        });
+    }
+
+    [Fact]
+    public async Task Version_RisesWithEachCommit_AndNeedsNoHistory()
+    {
+        using var folder = new TestFolder();
+
+        var versions = (await Host.RunAsync("bash", "-ec", $"""
+            cd '{folder.Path}'; unset KVSTORE_VERSION
+            git clone -q --depth 1 'file://{Checkout.Root}' .; ./build.sh version
+            rm -rf .git; ./build.sh version
+            git init -q
+            for n in 1 2; do git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m $n; ./build.sh version; done
+            """)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+
+        string.Join(' ', versions).Should().MatchRegex(@"^(\d+\.\d+)\.0-g[0-9a-f]{10} \1\.0 \1\.1 \1\.2$");
+    }
+
+    private static string PackageOf(string id, string version) => Path.Combine(Release.Folder, $"{id}.{version}.nupkg");
+
+    private static bool IsOurs(string name) => name.StartsWith("KvStore.", StringComparison.Ordinal);
+
+    private static bool HasSymbols(ZipArchiveEntry assembly)
+    {
+        using var packed = assembly.Open();
+        using var bytes = new MemoryStream();
+        packed.CopyTo(bytes);
+        bytes.Position = 0;
+        using var reader = new PEReader(bytes);
+        return reader.ReadDebugDirectory().Any(entry => entry.Type == DebugDirectoryEntryType.EmbeddedPortablePdb);
+    }
+}

@@ -1,0 +1,22 @@
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>Commands that several tests give to a shell.</summary>
+internal static class ShellText
+{
+    public const string PutAndGetOutput = "OK\na\nb\n";
+
+    /// <summary>Repeats a command until it succeeds. The last attempt shows its errors.</summary>
+    public static string Until(string command) =>
+        $"n=0; until {{ {command}; }} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt 120 ] || {{ {command}; exit 1; }}; sleep 1; done";
+
+    /// <summary>Waits for the member, then prints <see cref="PutAndGetOutput"/>.</summary>
+    public static string PutAndGet(string kvctl = "kvctl") => $"{Until(kvctl + " endpoint health")}; {kvctl} put a b; {kvctl} get a";
+
+    /// <summary>The blocks of a page that have a name behind their language, by that name.</summary>
+    public static Dictionary<string, string> BlocksOf(string page) =>
+        Regex.Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)), @"^```sh (\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)
+            .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value);
+}

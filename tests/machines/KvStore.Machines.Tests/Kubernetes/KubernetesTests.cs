@@ -1,0 +1,103 @@
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>Runs the blocks of docs/KUBERNETES.md in the life of one cluster. Only <c>kubectl exec</c> goes to podman instead of the API server.</summary>
+public sealed class KubernetesTests : IAsyncLifetime
+{
+    private const string Script = "deploy/kubernetes/members.sh";
+
+    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/KUBERNETES.md");
+    private readonly HashSet<string> _blocksRun = [];
+    private readonly TestFolder _folder = new();
+    private readonly ControlPlane _control = new();
+    private readonly SimulatedNode _node;
+
+    public KubernetesTests() => _node = new SimulatedNode(_control);
+
+    public async ValueTask InitializeAsync()
+    {
+        await Release.LoadImageAsync();
+        await _control.StartAsync();
+        await _node.StartAsync();
+        await Host.RunAsync("cp", "-r", Path.Combine(Checkout.Root, "deploy"), _folder.Path);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _control.Dispose();
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task EveryBlock_WorksOnOneNode()
+    {
+        await BlockAsync("start");
+        await ShouldServeAsync(members: 3, "hello");
+        (await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted 2>&1")).Should().NotContain("Warning");
+        await RefusedAsync("rejoin kvstore-1", "is healthy");
+        await RefusedAsync("rejoin kvstore-3", "is not a member");
+        await RefusedAsync("scale 2", "3 to 9");
+
+        await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-1 pod/kvstore-1");
+        await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-1 2>&1 | grep 'has already been bootstrapped: its data is gone'"));
+        await BlockAsync("rejoin");
+        await ShouldServeAsync(members: 3, "hello");
+
+        await BlockAsync("scale");
+        await BlockAsync("upgrade", "VERSION=" + Release.Version);
+        (await ShellAsync("kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")).Trim().Split(' ').Should().Equal(Enumerable.Repeat(Release.Image, 5));
+        await ShouldServeAsync(members: 5, "hello");
+        await BlockAsync("scale", "COUNT=3");
+
+        await BlockAsync("backup");
+        await ShellAsync("kubectl exec kvstore-0 -- kvctl put greeting later; head -c 9000 backup.db > cut.db");
+        await RefusedAsync("restore cut.db", "the data is unchanged");
+        await ShouldServeAsync(members: 3, "later");
+        await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; " + ShellText.Until("kubectl get pod kvstore-{0,1}"));
+        await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
+        await BlockAsync("restore");
+        await ShouldServeAsync(members: 3, "hello");
+
+        await BlockAsync("remove");
+        (await ShellAsync("kubectl get pods,persistentvolumeclaims,configmaps -o name")).Should().BeEmpty();
+        _blocksRun.Should().BeEquivalentTo(_blocks.Keys);
+    }
+
+    private async Task ShouldServeAsync(int members, string greeting)
+    {
+        await ShellAsync("kubectl rollout status statefulset/kvstore");
+        for (var n = 0; n < members; n++)
+            (await ShellAsync($"kubectl exec kvstore-{n} -- kvctl get greeting --command-timeout 1m")).Should().Be($"greeting\n{greeting}\n");
+        (await ShellAsync("kubectl exec kvstore-0 -- kvctl member list")).Trim().Split('\n')
+            .Should().HaveCount(members).And.AllSatisfy(line => line.Should().Match("*, started, *, false"));
+    }
+
+    private async Task RefusedAsync(string arguments, string reason)
+    {
+        var result = await AttemptAsync($"{Script} {arguments}");
+        result.Errors.Should().Contain(reason);
+        result.ExitCode.Should().NotBe(0);
+    }
+
+    private Task<string> BlockAsync(string name, string variables = "")
+    {
+        _blocksRun.Add(name);
+        return ShellAsync($"{variables}\n{_blocks[name]}");
+    }
+
+    private async Task<string> ShellAsync(string commands) => (await AttemptAsync(commands)).OutputOfSuccess(commands);
+
+    private Task<ProcessResult> AttemptAsync(string commands) => _node.WorkDuringAsync(Host.AttemptAsync("bash", "-euo", "pipefail", "-c", $$"""
+        cd '{{_folder.Path}}'
+        kubectl() {
+          if [ "$1" != exec ]; then '{{ControlPlane.Kubectl}}' --kubeconfig '{{_control.Configuration}}' --cache-dir cache "$@"
+          elif [ "$2" = -i ]; then podman --runtime=runc exec -i "{{_node.Name}}-$3" "${@:5}"
+          else podman --runtime=runc exec "{{_node.Name}}-$2" "${@:4}"
+          fi
+        }
+        export -f kubectl
+        {{commands}}
+        """));
+}
