@@ -13,6 +13,9 @@ public sealed record CallOptions
 
     /// <summary>When a unary call is repeated.</summary>
     public RepeatRule Repeat { get; init; }
+
+    /// <summary>Called with the endpoint before each attempt of a unary call is sent.</summary>
+    public Action<EndpointName>? OnSending { get; init; }
 }
 
 /// <summary>

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
-using PackageChannel = Grpc.Net.Client.GrpcChannel;
 
 namespace KvStore.Grpc.Client;
 
@@ -15,11 +14,8 @@ namespace KvStore.Grpc.Client;
 /// </remarks>
 public sealed class GrpcChannel : IDisposable
 {
-    private const int OversizeBytesMax = 16 * 1024 * 1024;
-
     private readonly EndpointPool _pool;
-    private readonly PackageChannel _channel;
-    private readonly CallInvoker _calls;
+    private readonly Lazy<CallInvoker> _streams;
     private readonly Marshaller<EncodedMessage> _messages;
     private volatile bool _isDisposed;
 
@@ -37,16 +33,8 @@ public sealed class GrpcChannel : IDisposable
     {
         Options = options ?? new GrpcChannelOptions();
         _pool = new EndpointPool(endpoints, Options);
-        _channel = PackageChannel.ForAddress(endpoints[0].Address, new()
-        {
-            HttpHandler = new EndpointsHandler(_pool),
-            // Messages that are slightly too large are received, so that the error can contain the length, as in etcd's client.
-            MaxReceiveMessageSize = (int)Math.Min(int.MaxValue, (long)Options.ReceiveBytesMax + OversizeBytesMax),
-            MaxSendMessageSize = null,
-            // Accept no compressed answers, because even a small one could need any amount of memory.
-            CompressionProviders = [],
-        });
-        _calls = _channel.CreateCallInvoker();
+        var address = endpoints[0].Address;
+        _streams = new(() => PackageOptions.Invoker(address, new EndpointsHandler(_pool), Options));
         _messages = EncodedMessage.Marshaller(Options.ReceiveBytesMax);
     }
 
@@ -59,21 +47,20 @@ public sealed class GrpcChannel : IDisposable
 
     public IReadOnlyList<string> Endpoints => _pool.Names;
 
+    internal EndpointPool Pool => _pool;
+
     /// <summary>Sends one encoded message and returns the encoded answer. Throws <see cref="GrpcException"/> unless the status is OK.</summary>
-    public async Task<ReadOnlyMemory<byte>> UnaryAsync(
+    public Task<ReadOnlyMemory<byte>> UnaryAsync(
         string path, ReadOnlyMemory<byte> request, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        (await CallAsync(path, request, options, cancellationToken).ConfigureAwait(false)).Bytes;
+        UnaryAsync<ReadOnlyMemory<byte>>(path, request, static answer => answer.ToArray(), options, cancellationToken);
 
     /// <summary>
     /// Sends one encoded message and reads its answer. The answer is in shared memory, which is valid only while <paramref name="read"/>
     /// runs.
     /// </summary>
-    public async Task<T> UnaryAsync<T>(
-        string path, ReadOnlyMemory<byte> request, Func<ReadOnlyMemory<byte>, T> read, CallOptions? options = null, CancellationToken cancellationToken = default)
-    {
-        using var answer = await CallAsync(path, request, options, cancellationToken).ConfigureAwait(false);
-        return CallErrors.Read(read, answer.Bytes);
-    }
+    public Task<T> UnaryAsync<T>(
+        string path, ReadOnlyMemory<byte> request, Func<ReadOnlyMemory<byte>, T> read, CallOptions? options = null, CancellationToken cancellationToken = default) =>
+        UnaryCall.RunAsync(this, path, new EncodedMessage(request), static (answer, given) => given(answer), read, options ?? CallOptions.None, cancellationToken);
 
     /// <summary>Sends one message and returns the answer.</summary>
     public Task<TResponse> UnaryAsync<TRequest, TResponse>(
@@ -84,13 +71,13 @@ public sealed class GrpcChannel : IDisposable
         CancellationToken cancellationToken = default)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        UnaryAsync(path, request.ToByteArray(), answer => parser.ParseFrom(answer.Span), options, cancellationToken);
+        UnaryCall.RunAsync(this, path, new EncodedMessage(request), static (answer, given) => given.ParseFrom(answer.Span), parser, options ?? CallOptions.None, cancellationToken);
 
     /// <summary>
     /// Opens a call with a stream of encoded messages in both directions. It does not wait: the first read or write reports a failure.
     /// </summary>
     public StreamCall OpenStream(string path, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        new(_calls, MethodAt(path, MethodType.DuplexStreaming), options ?? CallOptions.None, Options, cancellationToken);
+        new(_streams.Value, MethodAt(path, MethodType.DuplexStreaming), options ?? CallOptions.None, Options, cancellationToken);
 
     /// <summary>Sends one request and returns a stream of responses.</summary>
     public ServerStreamingCall<TResponse> ServerStreaming<TRequest, TResponse>(
@@ -127,20 +114,14 @@ public sealed class GrpcChannel : IDisposable
     public Task<string> GetTextAsync(string path, CallOptions? options = null, CancellationToken cancellationToken = default) =>
         PlainGet.RunAsync(_pool, Options, path, options ?? CallOptions.None, cancellationToken);
 
-    /// <summary>
-    /// Closes each connection when its calls have ended. The package's channel is not disposed, because that would end these calls; it
-    /// holds no other resources.
-    /// </summary>
+    /// <summary>Closes each connection when its calls have ended.</summary>
     public void Dispose()
     {
         _isDisposed = true;
         _pool.Dispose();
     }
 
-    private Task<EncodedMessage> CallAsync(string path, ReadOnlyMemory<byte> request, CallOptions? options, CancellationToken cancellationToken) =>
-        UnaryCall.RunAsync(_calls, MethodAt(path, MethodType.Unary), request, options ?? CallOptions.None, Options, _pool.Count, cancellationToken);
-
-    private Method<EncodedMessage, EncodedMessage> MethodAt(string path, MethodType type)
+    internal Method<EncodedMessage, EncodedMessage> MethodAt(string path, MethodType type)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         return _methods.GetOrAdd(path, static (path, made) =>

@@ -37,6 +37,18 @@ public sealed record GrpcChannelOptions
     /// <summary>Pause after each round over all endpoints, ±10 %, as in etcd's client.</summary>
     public TimeSpan RepeatPause { get; init; } = TimeSpan.FromMilliseconds(25);
 
+    /// <summary>
+    /// True: after a TLS failure, an endpoint is not dialled again before its back-off has passed, and calls get the same failure meanwhile. A call
+    /// that reaches no endpoint is not repeated, so that the caller chooses the pause.
+    /// </summary>
+    public bool BacksOff { get; init; }
+
+    /// <summary>True: if a server that never answered closes the connection, try the other scheme, to report <see cref="ConnectionCause.Scheme"/>.</summary>
+    public bool ChecksScheme { get; init; }
+
+    /// <summary>Called after each attempt to connect, with the failure, or with null after a success. Any thread; must not throw.</summary>
+    public Action<EndpointName, ConnectionFailure?>? OnDialed { get; init; }
+
     /// <summary>Flow-control window for responses per stream. Large enough that a range of some megabytes needs few round trips.</summary>
     public int InitialStreamWindowBytes { get; init; } = 1024 * 1024;
 

@@ -1,37 +1,38 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>Ends a call when the caller cancels it or its timeout passes, and tells which of the two happened.</summary>
-internal sealed class CallDeadline : IDisposable
+internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, CancellationToken caller) : IDisposable
 {
-    private readonly CancellationToken _caller;
-    private readonly CancellationTokenSource? _timer;
-    private readonly CancellationTokenSource? _either;
-    private readonly TimeProvider _time;
-    private readonly long _started;
-    private readonly TimeSpan _limit;
+    private readonly long _started = time.GetTimestamp();
+    private readonly TimeSpan _limit = LongTimes.Limit(timeout ?? Timeout.InfiniteTimeSpan);
+    private CancellationTokenSource? _timer;
+    private CancellationTokenSource? _either;
 
-    public CallDeadline(TimeSpan? timeout, TimeProvider time, CancellationToken caller)
+    /// <summary>Ends a wait. The timer is made at the first use, which must not be concurrent; most unary calls never need it.</summary>
+    public CancellationToken Token
     {
-        _caller = caller;
-        _time = time;
-        _started = time.GetTimestamp();
-        _limit = LongTimes.Limit(timeout ?? Timeout.InfiniteTimeSpan);
-        Token = caller;
-        if (_limit == Timeout.InfiniteTimeSpan)
-            return;
-        _timer = new CancellationTokenSource(_limit, time);
-        _either = caller.CanBeCanceled ? CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token) : null;
-        Token = (_either ?? _timer).Token;
+        get
+        {
+            if (!HasLimit)
+                return caller;
+            _timer ??= new CancellationTokenSource(TimeSpan.FromTicks(Math.Max(0, Left.Ticks)), time);
+            return caller.CanBeCanceled ? (_either ??= CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token)).Token : _timer.Token;
+        }
     }
 
-    public CancellationToken Token { get; }
+    /// <summary>The token for a call of the package. Its own timer for <see cref="Utc"/> is enough, unless the clock is not the system's.</summary>
+    public CancellationToken PackageToken => time == TimeProvider.System ? caller : Token;
 
-    public bool HasPassed => _timer is { IsCancellationRequested: true } && !_caller.IsCancellationRequested;
+    public bool IsCanceled => caller.IsCancellationRequested;
 
-    /// <summary>
-    /// The deadline in the form that the package needs: wall-clock time. It is only sent to the server; <see cref="Token"/> ends the call.
-    /// </summary>
-    public DateTime? Utc => _timer is null ? null : DateTime.UtcNow + (_limit - _time.GetElapsedTime(_started));
+    public bool HasPassed => HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
+
+    /// <summary>The deadline in the form that the package needs: wall-clock time.</summary>
+    public DateTime? Utc => HasLimit ? DateTime.UtcNow + Left : null;
+
+    private bool HasLimit => _limit != Timeout.InfiniteTimeSpan;
+
+    private TimeSpan Left => _limit - time.GetElapsedTime(_started);
 
     public void Dispose()
     {

@@ -28,11 +28,14 @@ internal static class CallErrors
         };
 
     /// <summary>Parses an answer. An invalid one fails the call.</summary>
-    public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer)
+    public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer) => Read(static (bytes, given) => given(bytes), answer, read);
+
+    /// <summary>Parses an answer without a closure. An invalid one fails the call.</summary>
+    public static T Read<TState, T>(Func<ReadOnlyMemory<byte>, TState, T> read, ReadOnlyMemory<byte> answer, TState state)
     {
         try
         {
-            return read(answer);
+            return read(answer, state);
         }
         catch (InvalidProtocolBufferException broken)
         {
@@ -46,7 +49,7 @@ internal static class CallErrors
     {
         { StatusCode: PackageCode.OK } => new GrpcException(StatusCode.Unavailable, "the call has ended"),
         { StatusCode: PackageCode.Cancelled, Detail: NoStatus } => new GrpcException(StatusCode.Internal, "server closed the stream without sending trailers"),
-        // The package's timer was faster than ours.
+        // The package's timer ended the call.
         { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } =>
             new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: before),
         var status => new GrpcException(new GrpcStatus((StatusCode)status.StatusCode, status.Detail), PackageOptions.Of(answered.Trailers)),

@@ -1,15 +1,31 @@
 using System.Buffers;
+using Google.Protobuf;
 using Grpc.Core;
 
 namespace KvStore.Grpc.Client;
 
 /// <summary>
 /// An encoded message to send, or one that has arrived. A received message is in shared memory, which is released when the message is
-/// disposed. To keep the bytes, do not dispose it.
+/// disposed.
 /// </summary>
 internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes, byte[]? rented = null) : IDisposable
 {
+    private IMessage? _typed;
+
+    /// <summary>A request that is encoded only when it is sent, directly into the package's buffer.</summary>
+    public EncodedMessage(IMessage typed)
+        : this(ReadOnlyMemory<byte>.Empty) => _typed = typed;
+
     public ReadOnlyMemory<byte> Bytes { get; private set; } = bytes;
+
+    public int Length => _typed?.CalculateSize() ?? Bytes.Length;
+
+    /// <summary>Encodes the request now. Needed before any wait, because the caller may change its message once the call has returned a task.</summary>
+    public void Encode()
+    {
+        if (_typed is not null)
+            (Bytes, _typed) = (_typed.ToByteArray(), null);
+    }
 
     /// <summary>
     /// Encodes and decodes the messages of one channel. It checks the length itself, because the package's own error does not contain the
@@ -18,8 +34,11 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes, byte[]? rented 
     public static Marshaller<EncodedMessage> Marshaller(int receiveBytesMax) => Marshallers.Create(
         static (EncodedMessage message, SerializationContext context) =>
         {
-            context.SetPayloadLength(message.Bytes.Length);
-            context.GetBufferWriter().Write(message.Bytes.Span);
+            context.SetPayloadLength(message.Length);
+            if (message._typed is { } typed)
+                typed.WriteTo(context.GetBufferWriter());
+            else
+                context.GetBufferWriter().Write(message.Bytes.Span);
             context.Complete();
         },
         context => Read(context, receiveBytesMax));

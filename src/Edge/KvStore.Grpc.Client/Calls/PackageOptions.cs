@@ -1,4 +1,6 @@
+using Grpc.Core;
 using PackageCallOptions = Grpc.Core.CallOptions;
+using PackageChannel = Grpc.Net.Client.GrpcChannel;
 using PackageMetadata = Grpc.Core.Metadata;
 
 namespace KvStore.Grpc.Client;
@@ -6,8 +8,21 @@ namespace KvStore.Grpc.Client;
 /// <summary>Converts our metadata and options to those of the package, and back.</summary>
 internal static class PackageOptions
 {
-    public static PackageCallOptions Of(CallOptions call, CallDeadline deadline) =>
-        new(call.Headers.Count == 0 ? null : Of(call.Headers), deadline.Utc, deadline.Token);
+    private const int OversizeBytesMax = 16 * 1024 * 1024;
+
+    /// <summary>Makes a channel of the package. It is never disposed, because that would end its calls, and it holds no other resources.</summary>
+    public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) => PackageChannel.ForAddress(address, new()
+    {
+        HttpHandler = handler,
+        // Messages that are slightly too large are received, so that the error can contain the length, as in etcd's client.
+        MaxReceiveMessageSize = (int)Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
+        MaxSendMessageSize = null,
+        // Accept no compressed answers, because even a small one could need any amount of memory.
+        CompressionProviders = [],
+    }).CreateCallInvoker();
+
+    public static PackageCallOptions Of(CallOptions call, CallDeadline deadline, CancellationToken ending) =>
+        new(call.Headers.Count == 0 ? null : Of(call.Headers), deadline.Utc, ending);
 
     public static Metadata Of(PackageMetadata received)
     {

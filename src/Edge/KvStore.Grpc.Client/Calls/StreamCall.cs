@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 
 namespace KvStore.Grpc.Client;
@@ -10,6 +11,7 @@ public sealed class StreamCall : IDisposable
 {
     private readonly CallDeadline _deadline;
     private readonly AsyncDuplexStreamingCall<EncodedMessage, EncodedMessage> _call;
+    private readonly CancellationToken _ending;
     private readonly int _sendBytesMax;
 
     // If a caller stops waiting for a read, the next read continues it, so that no message is lost.
@@ -24,7 +26,8 @@ public sealed class StreamCall : IDisposable
     {
         _sendBytesMax = channel.SendBytesMax;
         _deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
-        _call = calls.AsyncDuplexStreamingCall(method, host: null, PackageOptions.Of(call, _deadline));
+        _ending = _deadline.Token;
+        _call = calls.AsyncDuplexStreamingCall(method, host: null, PackageOptions.Of(call, _deadline, _ending));
     }
 
     /// <summary>The last message that was read; valid until the next read.</summary>
@@ -55,6 +58,7 @@ public sealed class StreamCall : IDisposable
     }
 
     /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
         if (_ended)
@@ -68,7 +72,8 @@ public sealed class StreamCall : IDisposable
                 _reading = _call.ResponseStream.MoveNext(CancellationToken.None);
             }
 
-            _ended = !await _reading.WaitAsync(cancellationToken).ConfigureAwait(false);
+            // The call's own token ends the read anyway, without a further task for each message.
+            _ended = !await _reading.WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
             _reading = null;
             _current = _ended ? null : _call.ResponseStream.Current;
             return !_ended;

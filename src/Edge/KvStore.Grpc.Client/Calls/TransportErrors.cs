@@ -19,7 +19,7 @@ internal static class TransportErrors
     {
         if (deadline.HasPassed)
             return new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: before ?? failure);
-        if (deadline.Token.IsCancellationRequested)
+        if (deadline.IsCanceled)
             return new GrpcException(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: failure);
 
         for (var cause = failure; cause is not null; cause = cause.InnerException)
@@ -32,36 +32,35 @@ internal static class TransportErrors
         }
 
         var neverSent = failure is HttpRequestException request && NeverSent(request);
-        return new GrpcException(new GrpcStatus(StatusCode.Unavailable, Describe(failure, endpoint, neverSent)), inner: failure) { NeverSent = neverSent };
+        return new GrpcException(new GrpcStatus(StatusCode.Unavailable, Describe(Reason(failure), endpoint, neverSent)), inner: failure) { NeverSent = neverSent };
     }
 
     /// <summary>The error if no connection to the endpoint could be made.</summary>
-    public static GrpcException Unreachable(Exception failure, string endpoint)
+    public static GrpcException Unreachable(Exception failure, Endpoint endpoint)
     {
-        var text = failure is EndOfStreamException ? $"connection error: desc = \"{failure.Message}\"" : Describe(failure, endpoint, neverSent: true);
-        return new GrpcException(new GrpcStatus(StatusCode.Unavailable, text), inner: failure) { NeverSent = true };
+        var text = failure is EndOfStreamException
+            ? $"connection error: desc = \"{failure.Message}\""
+            : Describe(ConnectionFailure.Of(endpoint.Name.Text, failure).Reason, endpoint.Label, neverSent: true);
+        return new GrpcException(new GrpcStatus(StatusCode.Unavailable, text), inner: failure) { NeverSent = true, Endpoint = endpoint.Name.Text };
     }
+
+    /// <summary>The innermost cause, in the words of Go's library where it has some.</summary>
+    public static string Reason(Exception failure) => failure switch
+    {
+        { InnerException: { } inner } => Reason(inner),
+        SocketException socket => SocketReason(socket.SocketErrorCode),
+        // The handler closed the connection. That happens when the server ends it, for example because it requires another certificate.
+        ObjectDisposedException => "use of closed network connection",
+        _ => failure.Message,
+    };
 
     // A GOAWAY ends the whole connection, not only this call. The server may be restarting, so another endpoint may work.
     private static bool IsConnectionLoss(Exception cause) => cause.Message.Contains("GOAWAY", StringComparison.Ordinal)
         || cause.Message.Contains("connection", StringComparison.OrdinalIgnoreCase);
 
-    private static string Describe(Exception failure, string endpoint, bool neverSent)
-    {
-        var deepest = failure;
-        while (deepest.InnerException is { } inner)
-            deepest = inner;
-        var reason = deepest switch
-        {
-            SocketException socket => SocketReason(socket.SocketErrorCode),
-            // The handler closed the connection. That happens when the server ends it, for example because it requires another certificate.
-            ObjectDisposedException => "use of closed network connection",
-            _ => deepest.Message,
-        };
-        return neverSent
-            ? $"connection error: desc = \"transport: Error while dialing: dial tcp {endpoint}: {reason}\""
-            : $"error reading from server: {reason}";
-    }
+    private static string Describe(string reason, string endpoint, bool neverSent) => neverSent
+        ? $"connection error: desc = \"transport: Error while dialing: dial tcp {endpoint}: {reason}\""
+        : $"error reading from server: {reason}";
 
     private static string SocketReason(SocketError error) => error switch
     {
@@ -71,6 +70,7 @@ internal static class TransportErrors
         SocketError.TimedOut => "i/o timeout",
         SocketError.ConnectionReset => "connection reset by peer",
         SocketError.HostNotFound or SocketError.NoData => "no such host",
+        SocketError.TryAgain => "temporary failure in name resolution",
         _ => error.ToString(),
     };
 }

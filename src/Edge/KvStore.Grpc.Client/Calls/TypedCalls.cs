@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
 
 namespace KvStore.Grpc.Client;
@@ -19,6 +20,7 @@ public sealed class DuplexCall<TRequest, TResponse>(StreamCall stream, MessagePa
     public Task CompleteAsync() => stream.CompleteAsync();
 
     /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
         if (!await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))

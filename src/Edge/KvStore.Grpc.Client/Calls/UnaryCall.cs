@@ -8,36 +8,50 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal static class UnaryCall
 {
-    public static async Task<EncodedMessage> RunAsync(
-        CallInvoker calls,
-        Method<EncodedMessage, EncodedMessage> method,
-        ReadOnlyMemory<byte> request,
+    /// <summary>The whole call is one asynchronous method, because each further one allocates. <paramref name="read"/> gets shared memory.</summary>
+    public static async Task<T> RunAsync<TState, T>(
+        GrpcChannel channel,
+        string path,
+        EncodedMessage request,
+        Func<ReadOnlyMemory<byte>, TState, T> read,
+        TState state,
         CallOptions call,
-        GrpcChannelOptions channel,
-        int endpoints,
         CancellationToken cancellationToken)
     {
-        CheckLength(request.Length, channel.SendBytesMax);
-        using var deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
+        var method = channel.MethodAt(path, MethodType.Unary);
+        var length = request.Length;
+        CheckLength(length, channel.Options.SendBytesMax);
+        using var deadline = new CallDeadline(call.Timeout, channel.Options.Time, cancellationToken);
         GrpcException? before = null;
         for (var attempt = 1; ; attempt++)
         {
+            Endpoint? endpoint = null;
             try
             {
-                using var sent = calls.AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline), new EncodedMessage(request));
-                return await sent.ResponseAsync.ConfigureAwait(false);
+                var next = channel.Pool.Next();
+                var isReady = next.IsReady;
+                if (!isReady || length > UnaryHandler.ShortBytesMax || call.Repeat != RepeatRule.Never)
+                    request.Encode();
+                endpoint = isReady ? next : await channel.Pool.OtherAsync(next, deadline.Token).AsTask().ConfigureAwait(false);
+                call.OnSending?.Invoke(endpoint.Name);
+                using var sent = endpoint.UnaryCalls(length).AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline, deadline.PackageToken), request);
+                using var answer = await sent.ResponseAsync.ConfigureAwait(false);
+                return CallErrors.Read(read, answer.Bytes, state);
             }
-            catch (RpcException failure)
+            catch (RpcException failure) when (endpoint is not null)
             {
-                before = CallErrors.Translate(failure, deadline, before);
+                before = Failed(failure, endpoint, deadline, before);
+            }
+            catch (Exception failure) when (endpoint is null && failure is GrpcException or OperationCanceledException or ObjectDisposedException)
+            {
+                before = NotConnected(failure, deadline, before);
+                attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count; // every endpoint was tried
             }
 
-            if (before.NeverSent)
-                attempt = (attempt + endpoints - 1) / endpoints * endpoints; // every endpoint was tried
-            if (call.Repeat != RepeatRule.IfUnavailable || before.Code != StatusCode.Unavailable || attempt >= (long)channel.RepeatsMax * endpoints)
+            if (!MayRepeat(before, call.Repeat, attempt, channel))
                 throw before;
-            if (attempt % endpoints == 0)
-                await PauseAsync(channel, deadline, before).ConfigureAwait(false);
+            if (attempt % channel.Pool.Count == 0)
+                await PauseAsync(channel.Options, deadline, before).ConfigureAwait(false);
         }
     }
 
@@ -46,6 +60,33 @@ internal static class UnaryCall
     {
         if (length > lengthMax)
             throw new GrpcException(StatusCode.ResourceExhausted, $"trying to send message larger than max ({length} vs. {lengthMax})");
+    }
+
+    private static GrpcException Failed(RpcException failure, Endpoint endpoint, CallDeadline deadline, GrpcException? before)
+    {
+        if (failure.Status.DebugException is HttpRequestException unsent && TransportErrors.NeverSent(unsent))
+            return TransportErrors.Unreachable(unsent, endpoint);
+        var translated = CallErrors.Translate(failure, deadline, before);
+        translated.Endpoint = endpoint.Name.Text;
+        return translated;
+    }
+
+    private static GrpcException NotConnected(Exception failure, CallDeadline deadline, GrpcException? before)
+    {
+        var translated = CallErrors.Translate(failure, deadline, before);
+        return translated.Code == StatusCode.DeadlineExceeded && before is null
+            ? new GrpcException(translated.Status, inner: failure) { NeverSent = true }
+            : translated;
+    }
+
+    private static bool MayRepeat(GrpcException failure, RepeatRule rule, int attempts, GrpcChannel channel)
+    {
+        if (failure.Code != StatusCode.Unavailable)
+            return false;
+        // Nothing was sent, so the other endpoints of this round get the request under every rule.
+        if (failure.NeverSent && attempts % channel.Pool.Count != 0)
+            return true;
+        return rule == RepeatRule.IfUnavailable && !(failure.NeverSent && channel.Options.BacksOff) && attempts < (long)channel.Options.RepeatsMax * channel.Pool.Count;
     }
 
     private static async Task PauseAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)

@@ -10,10 +10,11 @@ namespace KvStore.Grpc.Client;
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
     private readonly TlsClientHandshake? _tls = name.IsTls ? new TlsClientHandshake(name, options.Tls ?? new TlsClientOptions()) : null;
+    private volatile bool _doubtsScheme = options.ChecksScheme;
 
     /// <summary>
-    /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/>, <see cref="IOException"/> or
-    /// <see cref="System.Security.Authentication.AuthenticationException"/>. No part of a request was sent by then.
+    /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/> or <see cref="IOException"/>.
+    /// No part of a request was sent by then.
     /// </summary>
     public async Task<Dialed> DialAsync(Version http, CancellationToken cancellationToken)
     {
@@ -33,6 +34,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     {
         if (name.Problem is { } problem)
             throw new IOException(problem);
+        // First, so that a missing file is reported even while the server is down.
+        var material = _tls?.ReadFiles();
         options.OnTrace?.Invoke($"{name.Address}: connecting");
         var socket = await ConnectSocketAsync(cancellationToken).ConfigureAwait(false);
         var connected = new DialedStream(socket);
@@ -40,16 +43,40 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         {
             Stream stream = connected;
             if (_tls is not null)
-                stream = await _tls.RunAsync(connected, http, cancellationToken).ConfigureAwait(false);
+                stream = await _tls.RunAsync(connected, material!, http, cancellationToken).ConfigureAwait(false);
             else if (http == HttpVersion.Version20)
-                await connected.MeetAsync(cancellationToken).ConfigureAwait(false);
+                await MeetAsync(connected, cancellationToken).ConfigureAwait(false);
+            _doubtsScheme &= http != HttpVersion.Version20;
             options.OnTrace?.Invoke($"{name.Address}: connected{(_tls is null ? "" : " over TLS")}");
             return new Dialed(stream, connected);
         }
-        catch
+        catch (Exception failure)
         {
             await connected.DisposeAsync().ConfigureAwait(false);
+            var isUnexplained = failure is DialException known ? known.Cause == ConnectionCause.Handshake : failure is IOException or SocketException;
+            if (_doubtsScheme && isUnexplained && await ProbeAsync(cancellationToken).ConfigureAwait(false) is { } wrongScheme)
+                throw wrongScheme;
             throw;
+        }
+    }
+
+    private async Task MeetAsync(DialedStream connected, CancellationToken cancellationToken)
+    {
+        await connected.MeetAsync(cancellationToken).ConfigureAwait(false);
+        if (_doubtsScheme && !connected.BeginsWithFrame())
+            throw new IOException("the server did not answer with HTTP/2; check that this is the client port of a member");
+    }
+
+    private async Task<DialException?> ProbeAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var connection = new DialedStream(await ConnectSocketAsync(cancellationToken).ConfigureAwait(false));
+            return await SchemeProbe.RunAsync(connection, name, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception failure) when (failure is IOException or SocketException or OperationCanceledException)
+        {
+            return null;
         }
     }
 
@@ -105,6 +132,13 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
         await Socket.ReceiveAsync(Memory<byte>.Empty, SocketFlags.None, cancellationToken).ConfigureAwait(false);
         if (Socket.Available == 0)
             throw new EndOfStreamException(NoPreface);
+    }
+
+    /// <summary>After <see cref="MeetAsync"/>: whether the answer is HTTP/2. Its first byte is then the highest of a frame's length, which is 0.</summary>
+    public bool BeginsWithFrame()
+    {
+        Span<byte> first = stackalloc byte[1];
+        return Socket.Receive(first, SocketFlags.Peek) == 1 && first[0] == 0;
     }
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>

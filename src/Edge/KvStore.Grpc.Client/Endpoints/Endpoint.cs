@@ -1,4 +1,5 @@
 using System.Net;
+using Grpc.Core;
 
 namespace KvStore.Grpc.Client;
 
@@ -11,6 +12,12 @@ internal sealed class Endpoint : IDisposable
     // After a failed attempt, other endpoints are preferred for this long. The first pause is short, because most failures are restarts.
     private const int PauseMillisFirst = 50;
     private const int PauseMillisMax = 5_000;
+
+    /// <summary>The first back-off after a TLS failure. Each attempt costs the server a handshake and a line in its log.</summary>
+    private const int TlsPauseMillisFirst = 250;
+
+    /// <summary>The longest back-off after a TLS failure that may be only an outage.</summary>
+    private const int HandshakePauseMillisMax = 1_000;
 
     /// <summary>How long a new connection may stay unused, because servers close connections on which only the preface arrives.</summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
@@ -28,6 +35,9 @@ internal sealed class Endpoint : IDisposable
     private volatile DialedStream? _used;
     private long _pauseUntil;
     private int _failures;
+    private volatile TlsBackOff? _backOff;
+    private CallInvoker? _shortCalls;
+    private CallInvoker? _longCalls;
 
     public Endpoint(EndpointName name, GrpcChannelOptions options)
     {
@@ -57,6 +67,11 @@ internal sealed class Endpoint : IDisposable
         }
     }
 
+    /// <summary>Sends unary requests of this length to this endpoint.</summary>
+    public CallInvoker UnaryCalls(int requestBytes) => requestBytes <= UnaryHandler.ShortBytesMax
+        ? _shortCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: true), _options)
+        : _longCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: false), _options);
+
     /// <summary>
     /// Completes when there is a connection. Throws <see cref="GrpcException"/> if none can be made (nothing was sent), or
     /// <see cref="ObjectDisposedException"/>. All callers wait for the same attempt, which continues if they stop waiting.
@@ -68,6 +83,8 @@ internal sealed class Endpoint : IDisposable
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(GrpcChannel));
             if (IsReady)
                 return Task.CompletedTask;
+            if (_backOff is { } backOff && _options.Time.GetElapsedTime(backOff.Since).TotalMilliseconds < backOff.Millis)
+                return Task.FromException(TransportErrors.Unreachable(backOff.Failure, this));
             if (_dialing is null)
             {
                 _dialing = Task.Run(DialAsync);
@@ -79,6 +96,7 @@ internal sealed class Endpoint : IDisposable
         }
     }
 
+    /// <summary>Sends a request. Requests over HTTP/2 are gRPC calls, and their answers must be gRPC.</summary>
     public async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
         try
@@ -87,12 +105,13 @@ internal sealed class Endpoint : IDisposable
             _options.OnTrace?.Invoke($"{request.RequestUri}: answered by HTTP {(int)response.StatusCode}");
             if (Volatile.Read(ref _failures) != 0)
                 OnReached();
-            return response;
+            (request.Content as RepeatableBody)?.OnAnswered();
+            return request.Version == HttpVersion.Version20 ? GrpcAnswer.Checked(response) : response;
         }
         catch (HttpRequestException failure) when (TransportErrors.NeverSent(failure))
         {
             _options.OnTrace?.Invoke($"{request.RequestUri}: not sent: {failure.GetBaseException().Message}");
-            OnUnreachable();
+            OnUnreachable(failure);
             throw;
         }
     }
@@ -184,10 +203,10 @@ internal sealed class Endpoint : IDisposable
 #pragma warning restore CA1031
         {
             _options.OnTrace?.Invoke($"{Name.Address}: not connected: {failure.GetBaseException().Message}");
+            OnUnreachable(failure);
             lock (_lock)
                 _dialing = null;
-            OnUnreachable();
-            throw TransportErrors.Unreachable(failure, Label);
+            throw TransportErrors.Unreachable(failure, this);
         }
     }
 
@@ -198,12 +217,20 @@ internal sealed class Endpoint : IDisposable
     {
         Volatile.Write(ref _failures, 0);
         Interlocked.Exchange(ref _pauseUntil, 0);
+        _backOff = null;
+        _options.OnDialed?.Invoke(Name, null);
     }
 
-    private void OnUnreachable()
+    private void OnUnreachable(Exception cause)
     {
         var failures = Math.Min(Interlocked.Increment(ref _failures), 16);
         var pauseMillis = Math.Min(PauseMillisFirst << (failures - 1), PauseMillisMax);
         Interlocked.Exchange(ref _pauseUntil, _options.Time.GetTimestamp() + pauseMillis * _options.Time.TimestampFrequency / 1000);
+        var failure = ConnectionFailure.Of(Name.Text, cause);
+        var backOffMillis = Math.Min(_backOff?.Millis * 2 ?? TlsPauseMillisFirst, failure.IsPermanent ? PauseMillisMax : HandshakePauseMillisMax);
+        _backOff = _options.BacksOff && failure.IsTls ? new TlsBackOff(cause, _options.Time.GetTimestamp(), backOffMillis) : null;
+        _options.OnDialed?.Invoke(Name, failure);
     }
+
+    private sealed record TlsBackOff(Exception Failure, long Since, int Millis);
 }

@@ -55,14 +55,15 @@ internal sealed class EndpointPool : IDisposable
             endpoint.Dispose();
     }
 
-    private ValueTask<Endpoint> OtherAsync(Endpoint next, CancellationToken cancellationToken)
+    /// <summary>As <see cref="NextAsync"/>, after <see cref="Next"/> returned an endpoint that is not ready.</summary>
+    public ValueTask<Endpoint> OtherAsync(Endpoint next, CancellationToken cancellationToken)
     {
         var first = Array.IndexOf(_endpoints, next);
         var inTurn = _endpoints.Select((_, i) => _endpoints[(first + i) % _endpoints.Length]).OrderBy(endpoint => endpoint.IsPausing).ToArray();
         if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady) is not { } other)
             return FirstConnectedAsync(inTurn, cancellationToken);
         if (!next.IsPausing)
-            _ = next.ConnectAsync();
+            _ = next.ConnectAsync().Exception; // observes the failure of an endpoint that is backing off
         return ValueTask.FromResult(other);
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Client;
@@ -15,30 +16,67 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     private readonly TlsMaterialSource _source = new(
         new TlsFiles(options.CertificateFile, options.KeyFile, options.CaFile, options.CrlFile), options.OnUnreadable);
 
-    public async ValueTask<Stream> RunAsync(Stream clear, Version http, CancellationToken cancellationToken)
+    /// <summary>The certificates in use. Throws <see cref="DialException"/> if they could never be read.</summary>
+    public TlsMaterial ReadFiles()
     {
-        var material = _source.Current();
+        try
+        {
+            return _source.Current();
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        {
+            var files = string.Join(", ", new[] { options.CaFile, options.CertificateFile, options.KeyFile }.OfType<string>());
+            throw new DialException(ConnectionCause.CertificateFiles, $"tls: cannot load {files}: {failure.Message}", failure);
+        }
+    }
+
+    public async ValueTask<Stream> RunAsync(Stream clear, TlsMaterial material, Version http, CancellationToken cancellationToken)
+    {
         string? refusal = null;
+        var (lacksCertificate, isFinished) = (false, false);
         var ssl = new DialedTlsStream(clear);
         try
         {
             var parameters = Parameters(material, http, (certificate, chain) => (refusal = Refusal(material, certificate, chain)) is null);
+            if (material.OwnContext is null)
+            {
+                // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
+                parameters.LocalCertificateSelectionCallback = (_, _, _, server, issuers) =>
+                {
+                    lacksCertificate |= server is not null || issuers.Length > 0;
+                    return null!;
+                };
+            }
+
             await ssl.AuthenticateAsClientAsync(parameters, cancellationToken).ConfigureAwait(false);
+            isFinished = true;
             if (http == HttpVersion.Version20)
                 await ssl.MeetAsync(cancellationToken).ConfigureAwait(false);
             return ssl;
         }
-        catch (AuthenticationException failure) when (refusal is not null)
+        catch (Exception failure) when (failure is AuthenticationException or IOException)
         {
             await ssl.DisposeAsync().ConfigureAwait(false);
-            // .NET's own message says only that a callback refused the certificate.
-            throw new AuthenticationException("tls: " + refusal, failure.InnerException);
+            // After our refusal, .NET's own message says only that a callback refused the certificate.
+            throw refusal is null ? Explained(failure, lacksCertificate, isFinished) : new DialException(ConnectionCause.ServerCertificate, "tls: " + refusal);
         }
         catch
         {
             await ssl.DisposeAsync().ConfigureAwait(false);
             throw;
         }
+    }
+
+    private static DialException Explained(Exception failure, bool lacksCertificate, bool isFinished)
+    {
+        if (lacksCertificate)
+            return new DialException(ConnectionCause.ClientCertificate, "tls: the server requires a client certificate", failure);
+        // .NET reports an alert only as a text of the system's TLS library.
+        var reason = TransportErrors.Reason(failure);
+        if (reason.Split(" alert ") is [_, var alert] && (alert.Contains("certificate", StringComparison.Ordinal) || alert == "unknown ca"))
+            return new DialException(ConnectionCause.ClientCertificate, $"tls: the server refused the client certificate: {alert}", failure);
+        var text = isFinished ? "the server closed the connection after the handshake; it may have refused the client certificate" : $"handshake failed: {reason}";
+        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure);
     }
 
     private SslClientAuthenticationOptions Parameters(TlsMaterial material, Version http, Func<X509Certificate?, X509Chain?, bool> isAccepted) => new()

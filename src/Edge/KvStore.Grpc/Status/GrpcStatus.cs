@@ -14,7 +14,7 @@ public readonly record struct GrpcStatus(StatusCode Code, string Message)
 /// Thrown when a call ends with a status other than OK. Handlers on the server may throw it, too. For common errors they set the status
 /// instead, because an exception costs more than the whole call.
 /// </summary>
-public sealed class GrpcException : Exception
+public class GrpcException : Exception
 {
     public GrpcException(StatusCode code, string message)
         : this(new GrpcStatus(code, message))
@@ -43,6 +43,15 @@ public sealed class GrpcException : Exception
 
     /// <summary>True if the call was not sent, because the log-in for its token failed. The status is that of the log-in.</summary>
     public bool IsOfLogIn { get; init; }
+
+    /// <summary>The endpoint of the last attempt, as it was configured. Null if it is not known.</summary>
+    public string? Endpoint { get; set; }
+
+    /// <summary>The endpoints and causes of an outage, for people. Null if the status says everything.</summary>
+    public string? Detail { get; init; }
+
+    /// <summary>The text of the <see cref="Status"/>, followed by the <see cref="Detail"/> if there is one.</summary>
+    public override string Message => Detail is null ? base.Message : $"{base.Message} ({Detail})";
 }
 
 /// <summary>The codes of the gRPC protocol. `grpc-status` contains their numbers.</summary>

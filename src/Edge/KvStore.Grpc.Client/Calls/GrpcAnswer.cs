@@ -1,0 +1,17 @@
+using System.Net;
+
+namespace KvStore.Grpc.Client;
+
+/// <summary>Checks the HTTP answer to a call before the package reads it, because the errors of etcd's client differ from the package's.</summary>
+internal static class GrpcAnswer
+{
+    /// <summary>Returns the answer if it is gRPC, or has at least a gRPC status. Otherwise disposes it and throws <see cref="GrpcException"/>.</summary>
+    public static HttpResponseMessage Checked(HttpResponseMessage response)
+    {
+        var type = response.Content.Headers.NonValidated.TryGetValues("Content-Type", out var values) ? values.ToString() : null;
+        if ((response.StatusCode == HttpStatusCode.OK && GrpcHeaders.IsGrpcContentType(type)) || response.Headers.NonValidated.Contains(GrpcHeaders.Status))
+            return response;
+        using (response)
+            throw new GrpcException(HttpStatusMapping.Unexpected((int)response.StatusCode, type));
+    }
+}

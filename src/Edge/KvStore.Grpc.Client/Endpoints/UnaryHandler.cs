@@ -1,0 +1,38 @@
+using System.Diagnostics;
+
+namespace KvStore.Grpc.Client;
+
+/// <summary>Sends the package's unary requests to one endpoint, which the call has chosen.</summary>
+/// <param name="endpoint">The endpoint.</param>
+/// <param name="isShort">True if no request is longer than <see cref="ShortBytesMax"/>.</param>
+internal sealed class UnaryHandler(Endpoint endpoint, bool isShort) : HttpMessageHandler
+{
+    /// <summary>
+    /// One HTTP/2 frame. A short request is copied to an array, which .NET sends in one write with the headers, instead of up to three. .NET
+    /// reads the answer only after the whole array is sent, so a long request is streamed: the server may refuse it early.
+    /// </summary>
+    public const int ShortBytesMax = 16_000;
+
+    [ThreadStatic]
+    private static MemoryStream? _buffer;
+
+    protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        request.Content = isShort ? Copied(request.Content!) : new RepeatableBody(request.Content!);
+        return endpoint.SendAsync(request, cancellationToken);
+    }
+
+    private static ByteArrayContent Copied(HttpContent message)
+    {
+        var buffer = _buffer ??= new MemoryStream();
+        buffer.SetLength(0);
+        var copying = message.CopyToAsync(buffer);
+        Debug.Assert(copying.IsCompleted, "a unary request is complete, and writing to memory never waits");
+        copying.GetAwaiter().GetResult();
+        var content = new ByteArrayContent(buffer.ToArray());
+        content.Headers.TryAddWithoutValidation("Content-Type", GrpcHeaders.ContentType);
+        // gRPC requests have no content-length, and some servers refuse one.
+        content.Headers.ContentLength = null;
+        return content;
+    }
+}
