@@ -103,7 +103,7 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options) : 
         }
         catch (GrpcException denied) when (isLogIn)
         {
-            throw new GrpcException(denied.Status, denied.Trailers, denied) { IsOfLogIn = true, NeverSent = denied.NeverSent };
+            throw new GrpcException(denied.Status, denied.Trailers, denied) { IsOfLogIn = true, NeverSent = denied.NeverSent, Endpoint = denied.Endpoint };
         }
     }
 

@@ -2,20 +2,17 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client;
 
-/// <summary>
-/// Sends typed calls with the caller's token, and decides which failed calls are sent again. Reads and idempotent writes are repeated if a member is
-/// unavailable, other writes only if they were certainly never sent. Every call is repeated if it was refused before anything was done: because of its token,
-/// because users changed, or by a learner. Thread-safe.
-/// </summary>
+/// <summary>Sends typed calls with the caller's token, and sends them again as <see cref="CallRepeats"/> decides. Thread-safe.</summary>
 internal sealed class CallSender : IDisposable
 {
     /// <summary>How often a refused call is sent again, as in etcd's client.</summary>
-    private const int RefusalsMax = 100;
+    public const int RefusalsMax = 100;
 
-    private const string NotForLearners = "etcdserver: rpc not supported for learner";
+    public const string NotForLearners = "etcdserver: rpc not supported for learner";
 
     private readonly GrpcChannel _channel;
     private readonly KvClientOptions _options;
@@ -24,9 +21,14 @@ internal sealed class CallSender : IDisposable
     public CallSender(KvClientOptions options)
     {
         _options = options;
+        Telemetry = new Telemetry(options);
+        Reachability = new Reachability(options, Telemetry);
         _channel = new GrpcChannel(options.Endpoints, new GrpcChannelOptions
         {
-            Tls = options.Tls,
+            Tls = options.Tls is { } tls ? tls with { OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable } : null,
+            BacksOff = true,
+            ChecksScheme = options.FailsFast,
+            OnDialed = Reachability.OnDialed,
             ConnectTimeout = options.ConnectTimeout,
             KeepAliveTime = options.KeepAliveTime,
             KeepAliveTimeout = options.KeepAliveTimeout,
@@ -42,6 +44,10 @@ internal sealed class CallSender : IDisposable
     public KvClientOptions Options => _options;
 
     public AuthToken Token => _token;
+
+    public Telemetry Telemetry { get; }
+
+    public Reachability Reachability { get; }
 
     public Task<TResponse> ReadAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
@@ -66,41 +72,47 @@ internal sealed class CallSender : IDisposable
         where TResponse : IMessage<TResponse> =>
         CallAsync(path, request, parser, RepeatRule.Never, timeout: null, cancellationToken);
 
-    /// <summary>Sends a call with a stream of answers. If its token is refused before the first answer, it is sent once more with a new token.</summary>
+    /// <summary>Sends a call with a stream of answers. Until the first answer, it is sent again by the rules of a write.</summary>
     public async IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
         string path, TRequest request, MessageParser<TResponse> parser, [EnumeratorCancellation] CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var token = await _token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-        var refusals = 0;
-        for (var mayRenew = true; ;)
+        var repeats = new CallRepeats(this, RepeatRule.Never, _options.CallTimeout, _options.Time.GetTimestamp());
+        ServerStreamingCall<TResponse>? stream = null;
+        string? token = null;
+        try
         {
-            using var stream = _channel.ServerStreaming(path, request, parser, new CallOptions { Headers = HeadersWith(token) }, cancellationToken);
-            var hasBegun = false;
-            while (true)
+            for (var hasBegun = false; ;)
             {
                 try
                 {
+                    if (stream is null)
+                    {
+                        token = await repeats.TokenAsync(token, cancellationToken).ConfigureAwait(false);
+                        stream = _channel.ServerStreaming(path, request, parser, new CallOptions { Headers = HeadersWith(token) }, cancellationToken);
+                    }
+
                     if (!await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
                         yield break;
                 }
-                catch (GrpcException refused) when (!hasBegun && mayRenew && _token.Mends(refused.Message, token))
+                catch (GrpcException failure)
                 {
-                    mayRenew = AuthToken.IsOvertaken(refused.Message) && ++refusals < RefusalsMax;
-                    token = await _token.RenewAsync(token, cancellationToken).ConfigureAwait(false);
-                    break;
-                }
-                catch (GrpcException refused) when (!hasBegun && MayTryNext(refused, ref refusals))
-                {
-                    break;
+                    if (hasBegun)
+                        throw Reachability.Explained(failure);
+                    stream?.Dispose();
+                    stream = null;
+                    await repeats.PauseOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
+                    continue;
                 }
 
                 hasBegun = true;
                 yield return stream.Current;
             }
-
-            await PauseAfterAsync(refusals, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            stream?.Dispose();
         }
     }
 
@@ -118,7 +130,15 @@ internal sealed class CallSender : IDisposable
     public Task<string> GetTextAsync(string path, CancellationToken cancellationToken) =>
         _channel.GetTextAsync(path, new CallOptions { Timeout = _options.CallTimeout }, cancellationToken);
 
-    public Task PauseAsync(CancellationToken cancellationToken) => Task.Delay(LongTimes.Pause(_options.ResumePause), _options.Time, cancellationToken);
+    /// <summary>Waits before a broken stream is opened again.</summary>
+    /// <param name="pauses">The number of pauses since the stream's last answer.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="KvConfigurationException">Opening it again cannot succeed.</exception>
+    public Task PauseAsync(int pauses, CancellationToken cancellationToken)
+    {
+        Reachability.ThrowIfMisconfigured(last: null);
+        return Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, cancellationToken);
+    }
 
     public void Dispose()
     {
@@ -130,7 +150,7 @@ internal sealed class CallSender : IDisposable
     /// Whether a stream may be opened again after this error: the member was unavailable, or the stream ended without a status, which is reported as internal. Any
     /// other status is the server's answer. etcd's client has the same rule.
     /// </summary>
-    public static bool MayResume(GrpcException failure) => failure.Code is StatusCode.Unavailable or StatusCode.Internal;
+    public static bool MayResume(GrpcException failure) => failure.NeverSent || failure.Code is StatusCode.Unavailable or StatusCode.Internal;
 
     /// <summary>
     /// Whether a learner refused the call, so that another endpoint may accept it. Then any call may be sent again, because a learner never proposes
@@ -141,9 +161,9 @@ internal sealed class CallSender : IDisposable
     public bool MayTryNext(GrpcException refused, ref int refusals) =>
         refused.Message == NotForLearners && _options.Endpoints.Count > 1 && ++refusals < RefusalsMax;
 
-    /// <summary>Pauses each time that as many calls were refused as there are endpoints.</summary>
-    private Task PauseAfterAsync(int refusals, CancellationToken cancellationToken) =>
-        refusals > 1 && refusals % _options.Endpoints.Count == 0 ? PauseAsync(cancellationToken) : Task.CompletedTask;
+    /// <summary>The time that a call has left, at least zero. Null: no limit.</summary>
+    public TimeSpan? Remaining(long started, TimeSpan? timeout) =>
+        timeout is { } limit ? TimeSpan.FromTicks(Math.Max(0, Math.Max(0, limit.Ticks) - _options.Time.GetElapsedTime(started).Ticks)) : null;
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
         string path, TRequest request, MessageParser<TResponse> parser, RepeatRule repeat, TimeSpan? timeout, CancellationToken cancellationToken)
@@ -151,69 +171,59 @@ internal sealed class CallSender : IDisposable
         where TResponse : IMessage<TResponse>
     {
         var started = _options.Time.GetTimestamp();
+        var observed = Telemetry.Observe(path);
+        CallRepeats? repeats = null;
         string? token = null;
-        GrpcException? unreached = null;
-        var refusals = 0;
-        for (var (isFirst, mayRenew) = (true, true); ;)
+        try
         {
-            // Throws if the time limit has passed, perhaps while no member was available for a log-in.
-            _ = Remaining(started, timeout, unreached);
-            try
+            while (true)
             {
-                if (isFirst)
-                    token = await _token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-                isFirst = false;
-                var call = new CallOptions { Headers = HeadersWith(token), Timeout = Remaining(started, timeout, unreached), Repeat = repeat };
-                return await _channel.UnaryAsync(path, request, parser, call, cancellationToken).ConfigureAwait(false);
+                try
+                {
+                    if (timeout <= TimeSpan.Zero)
+                        throw Reachability.TimedOut(last: null, neverSent: true);
+                    token = repeats is null
+                        ? await _token.CurrentAsync(cancellationToken).ConfigureAwait(false)
+                        : await repeats.TokenAsync(token, cancellationToken).ConfigureAwait(false);
+                    var call = new CallOptions
+                    {
+                        Headers = HeadersWith(token, traceParent: observed?.TraceParent),
+                        Timeout = Remaining(started, timeout),
+                        OnSending = observed is null ? null : observed.OnSending,
+                    };
+                    var answer = await _channel.UnaryAsync(path, request, parser, call, cancellationToken).ConfigureAwait(false);
+                    observed?.End(failure: null);
+                    return answer;
+                }
+                catch (GrpcException failure)
+                {
+                    observed?.EndAttempt(failure.Code);
+                    repeats ??= new CallRepeats(this, repeat, timeout, started);
+                    await repeats.PauseOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
+                }
             }
-            catch (GrpcException canceled) when (canceled.Code == StatusCode.Canceled && cancellationToken.IsCancellationRequested)
-            {
-                throw new OperationCanceledException(canceled.Message, canceled, cancellationToken);
-            }
-            catch (GrpcException refused) when (mayRenew && _token.Mends(refused.Message, token))
-            {
-                // The token is replaced only once, unless the reason is that users are changing.
-                mayRenew = AuthToken.IsOvertaken(refused.Message) && ++refusals < RefusalsMax;
-                await PauseAfterAsync(refusals, cancellationToken).ConfigureAwait(false);
-                token = await _token.RenewAsync(token, cancellationToken).ConfigureAwait(false);
-            }
-            catch (GrpcException refused) when (MayTryNext(refused, ref refusals))
-            {
-                await PauseAfterAsync(refusals, cancellationToken).ConfigureAwait(false);
-            }
-            catch (GrpcException unreachable) when (unreachable.NeverSent)
-            {
-                // The call was not sent, so it may be repeated until its time limit.
-                unreached = unreachable;
-                await PauseAsync(cancellationToken).ConfigureAwait(false);
-            }
-            catch (GrpcException late) when (late.Code == StatusCode.DeadlineExceeded && unreached is not null && late.InnerException is not GrpcException)
-            {
-                throw new GrpcException(late.Status, inner: unreached);
-            }
+        }
+        catch (Exception failure)
+        {
+            // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
+            var isOutage = failure is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded } or GrpcException { IsOfLogIn: true };
+            Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, failure.Message);
+            observed?.End(failure);
+            throw;
         }
     }
 
-    /// <param name="started">When the call began.</param>
-    /// <param name="timeout">The time limit of the call.</param>
-    /// <param name="unreached">The last connection error, which becomes the cause of the timeout.</param>
-    private TimeSpan? Remaining(long started, TimeSpan? timeout, GrpcException? unreached)
+    private static Metadata HeadersWith(string? token, bool requireLeader = false, string? traceParent = null)
     {
-        if (timeout is not { } limit)
-            return null;
-        var left = limit - _options.Time.GetElapsedTime(started);
-        return left > TimeSpan.Zero ? left : throw new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: unreached);
-    }
-
-    private static Metadata HeadersWith(string? token, bool requireLeader = false)
-    {
-        if (token is null && !requireLeader)
+        if (token is null && !requireLeader && traceParent is null)
             return Metadata.Empty;
         var headers = new Metadata();
         if (token is not null)
             headers.Add("token", token);
         if (requireLeader)
             headers.Add("hasleader", "true");
+        if (traceParent is not null)
+            headers.Add("traceparent", traceParent);
         return headers;
     }
 }

@@ -13,6 +13,9 @@ namespace KvStore.Client;
 /// </remarks>
 public sealed class KvClient : IKvClient
 {
+    /// <summary>The name of the client's log category, `ActivitySource` and `Meter`.</summary>
+    public const string TelemetryName = "KvStore.Client";
+
     private readonly CallSender _sender;
     private readonly KeyPrefix _prefix;
     private readonly bool _isView;
@@ -71,6 +74,8 @@ public sealed class KvClient : IKvClient
 
     /// <summary>The options of the client.</summary>
     public KvClientOptions Options => _sender.Options;
+
+    internal Telemetry Telemetry => _sender.Telemetry;
 
     IKvCalls IKvClient.Kv => Kv;
 

@@ -1,4 +1,6 @@
+using System.Diagnostics.Metrics;
 using KvStore.Grpc.Client;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client;
 
@@ -53,7 +55,19 @@ public sealed record KvClientOptions
     /// <summary>Receives a line for each event on the connections. Called by any thread. Must not throw.</summary>
     public Action<string>? OnTrace { get; init; }
 
-    /// <summary>The pause before a broken stream is opened again.</summary>
+    /// <summary>Receives the client's log, in the category <see cref="KvClient.TelemetryName"/>. `AddKvClient` sets the host's factory.</summary>
+    public ILoggerFactory? LoggerFactory { get; init; }
+
+    /// <summary>Creates the client's meter. Null: all clients of the process share one. `AddKvClient` sets the host's factory.</summary>
+    public IMeterFactory? MeterFactory { get; init; }
+
+    /// <summary>
+    /// True: if no endpoint can work with these options, calls throw <see cref="KvConfigurationException"/> at once. False: they wait as in an outage, for
+    /// example for certificate files that another process is still writing.
+    /// </summary>
+    public bool FailsFast { get; init; } = true;
+
+    /// <summary>The first pause before the client connects again, or opens a broken stream again. Further pauses grow to one second.</summary>
     public TimeSpan ResumePause { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The clock for timeouts and renewals.</summary>

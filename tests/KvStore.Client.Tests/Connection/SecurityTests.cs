@@ -134,9 +134,9 @@ public sealed class SecurityTests
         {
             Endpoints = ["https://" + server.Endpoint],
             Tls = tls with { CertificateFile = null, KeyFile = null },
-            CallTimeout = TimeSpan.FromSeconds(1),
+            CallTimeout = Limits.Patience,
         });
-        await Awaiting(() => nameless.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>();
+        await Awaiting(() => nameless.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<KvConfigurationException>();
         (await client.Kv.GetAsync("key"))!.Version.Should().Be(1);
     }
 

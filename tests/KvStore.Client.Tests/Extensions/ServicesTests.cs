@@ -55,5 +55,6 @@ public sealed class ServicesTests(Members members)
         report.Entries["kvstore"].Status.Should().Be(HealthStatus.Healthy);
         report.Entries["gone"].Status.Should().Be(HealthStatus.Degraded);
         report.Entries["gone"].Exception.Should().NotBeNull();
+        report.Entries["gone"].Description.Should().Contain($"127.0.0.1:{nobody}");
     }
 }

@@ -1,6 +1,7 @@
 using KvStore.Grpc;
 using KvStore.Primitives;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client.Extensions;
 
@@ -11,15 +12,26 @@ namespace KvStore.Client.Extensions;
 public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
     private readonly KvStoreConfigurationOptions _options;
-    private readonly KvClient _client;
+    private readonly IKvClient _client;
+    private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
+    private volatile ILogger? _log;
     private Task? _following;
 
-    internal KvStoreConfigurationProvider(KvStoreConfigurationOptions options)
+    /// <param name="options">Which keys to read.</param>
+    /// <param name="shared">The application's client. Null: the provider makes its own.</param>
+    internal KvStoreConfigurationProvider(KvStoreConfigurationOptions options, IKvClient? shared = null)
     {
         _options = options;
-        _client = new KvClient(options.Client);
+        _client = shared ?? (_ownClient = new KvClient(options.Client));
+        _log = options.Client.LoggerFactory?.CreateLogger<KvStoreConfigurationProvider>();
     }
+
+    /// <summary>Why the keys could not be loaded or watched. Null after they were loaded again.</summary>
+    public Exception? LastFailure { get; private set; }
+
+    /// <summary>The settings at one revision. They never change.</summary>
+    internal IEnumerable<KeyValuePair<string, string?>> Snapshot => Data;
 
     /// <summary>Reads the keys, and starts to watch them if the options ask for it.</summary>
     /// <exception cref="GrpcException">The cluster refused the read or did not answer in time, and the source is not optional.</exception>
@@ -33,7 +45,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
         catch (GrpcException failed) when (_options.IsOptional)
         {
-            _options.OnFailure?.Invoke(failed);
+            Report(failed);
         }
 
         if (_options.ReloadsOnChange)
@@ -43,12 +55,35 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// <summary>Stops watching and closes the connections.</summary>
     public void Dispose()
     {
+        if (_closing.IsCancellationRequested)
+            return;
         _closing.Cancel();
         // This does not take long. After it, the client is no longer used.
         _following?.GetAwaiter().GetResult();
-        _client.Dispose();
+        _ownClient?.Dispose();
         _closing.Dispose();
     }
+
+    /// <summary>Logs failures from now on, and the one that happened before there was a log.</summary>
+    internal void LogTo(ILoggerFactory logs)
+    {
+        if (_log is not null)
+            return;
+        _log = logs.CreateLogger<KvStoreConfigurationProvider>();
+        if (LastFailure is { } failed)
+            Warn(failed);
+    }
+
+    private void Report(Exception failed)
+    {
+        var isNew = LastFailure?.Message != failed.Message;
+        LastFailure = failed;
+        if (isNew)
+            Warn(failed);
+        _options.OnFailure?.Invoke(failed);
+    }
+
+    private void Warn(Exception failed) => _log?.LogWarning("Cannot load the configuration with the prefix {Prefix}: {Reason}", _options.Prefix, failed.Message);
 
     private async Task<Revision> LoadFirstAsync()
     {
@@ -58,9 +93,12 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         {
             return await LoadAsync(limit.Token).ConfigureAwait(false);
         }
-        catch (Exception late) when (limit.IsCancellationRequested && late is OperationCanceledException or GrpcException { Code: StatusCode.Canceled })
+        catch (OperationCanceledException late) when (limit.IsCancellationRequested)
         {
-            throw new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, $"the configuration was not read within {_options.LoadTimeout}"), inner: late);
+            throw new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, $"the configuration was not read within {_options.LoadTimeout}"), inner: late)
+            {
+                Detail = $"prefix \"{_options.Prefix}\": {late.Message}",
+            };
         }
     }
 
@@ -72,6 +110,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         foreach (var entry in held.Entries)
             data[PathOf(entry.Key)] = entry.Value.ToString();
         Data = data;
+        LastFailure = null;
         return held.Revision;
     }
 
@@ -84,7 +123,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 if (loaded is not { } revision)
                 {
                     revision = await LoadAsync(_closing.Token).ConfigureAwait(false);
-                    OnReload();
+                    Publish();
                 }
 
                 loaded = null;
@@ -96,7 +135,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             }
             catch (Exception failed)
             {
-                // This also catches exceptions of the application's change listeners, which must not stop the watch or the process.
+                // No failure may stop the watch or the process.
                 if (!await MayGoOnAsync(failed).ConfigureAwait(false))
                     return;
             }
@@ -116,7 +155,21 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             foreach (var change in batch.Events)
                 Apply(data, change);
             Data = data;
+            Publish();
+        }
+    }
+
+    private void Publish()
+    {
+        try
+        {
             OnReload();
+        }
+        catch (AggregateException refused)
+        {
+            // A listener of the application threw, for example because a value is invalid. Reading the same keys again would not help.
+            _log?.LogWarning(refused, "The application did not accept the new configuration with the prefix {Prefix}", _options.Prefix);
+            _options.OnFailure?.Invoke(refused);
         }
     }
 
@@ -132,7 +185,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     {
         if (_closing.IsCancellationRequested)
             return false;
-        _options.OnFailure?.Invoke(failed);
+        Report(failed);
         try
         {
             await Task.Delay(LongTimes.Pause(_options.RetryPause), _options.Client.Time, _closing.Token).ConfigureAwait(false);

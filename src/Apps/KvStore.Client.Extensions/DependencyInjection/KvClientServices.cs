@@ -1,6 +1,9 @@
+using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using KvStore.Client;
+using KvStore.Client.Extensions;
 using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
 
 // The namespace of the extended type, so that the methods are found without another using directive.
 namespace Microsoft.Extensions.DependencyInjection;
@@ -16,7 +19,8 @@ public static class KvClientServices
 
     /// <summary>Registers a client with options that depend on other services.</summary>
     public static IServiceCollection AddKvClient(this IServiceCollection services, Func<IServiceProvider, KvClientOptions> options) =>
-        services.AddSingleton(provider => new KvClient(options(provider)))
+        services.AddSingleton(provider => Create(options(provider), provider))
+            .AddHostedService<ConfigurationLog>()
             .AddSingleton<IKvClient>(static provider => provider.GetRequiredService<KvClient>());
 
     /// <summary>
@@ -34,7 +38,8 @@ public static class KvClientServices
 
     /// <summary>Registers a client as a keyed service, with options that depend on other services.</summary>
     public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, Func<IServiceProvider, KvClientOptions> options) =>
-        services.AddKeyedSingleton(key, (provider, _) => new KvClient(options(provider)))
+        services.AddKeyedSingleton(key, (provider, _) => Create(options(provider), provider))
+            .AddHostedService<ConfigurationLog>()
             .AddKeyedSingleton<IKvClient>(key, static (provider, asked) => provider.GetRequiredKeyedService<KvClient>(asked));
 
     /// <summary>Reads client options from a configuration section, as <see cref="AddKvClient(IServiceCollection, IConfiguration)"/> does.</summary>
@@ -46,4 +51,15 @@ public static class KvClientServices
             ? options
             : throw new InvalidOperationException($"configuration section '{(section as IConfigurationSection)?.Path}' has no endpoint; set Endpoints:0");
     }
+
+    /// <summary>Also finds a client that the application registered itself, only as <see cref="KvClient"/>.</summary>
+    internal static IKvClient Resolve(IServiceProvider services, object? key) => key is null
+        ? services.GetService<IKvClient>() ?? services.GetRequiredService<KvClient>()
+        : services.GetKeyedService<IKvClient>(key) ?? services.GetRequiredKeyedService<KvClient>(key);
+
+    private static KvClient Create(KvClientOptions options, IServiceProvider services) => new(options with
+    {
+        LoggerFactory = options.LoggerFactory ?? services.GetService<ILoggerFactory>(),
+        MeterFactory = options.MeterFactory ?? services.GetService<IMeterFactory>(),
+    });
 }

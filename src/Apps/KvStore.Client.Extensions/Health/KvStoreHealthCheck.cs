@@ -8,7 +8,7 @@ namespace KvStore.Client.Extensions;
 /// The cluster is healthy if it answers a linearizable read, which needs a leader and a majority. It is degraded if an alarm is raised, because then it refuses
 /// writes.
 /// </summary>
-internal sealed class KvStoreHealthCheck(KvClient client) : IHealthCheck
+internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
 {
     /// <summary>The key that `etcdctl endpoint health` reads. It does not have to exist, and the client needs no permission to read it.</summary>
     private const string Probe = "health";

@@ -1,4 +1,3 @@
-using KvStore.Client;
 using KvStore.Client.Extensions;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -30,7 +29,7 @@ public static class KvStoreHealthChecks
         object? clientKey = null) =>
         builder.Add(new HealthCheckRegistration(
             name,
-            provider => new KvStoreHealthCheck(clientKey is null ? provider.GetRequiredService<KvClient>() : provider.GetRequiredKeyedService<KvClient>(clientKey)),
+            provider => new KvStoreHealthCheck(KvClientServices.Resolve(provider, clientKey)),
             failureStatus,
             tags,
             timeout ?? TimeoutDefault));

@@ -63,7 +63,7 @@ public sealed class ElectionCalls
     public async IAsyncEnumerable<LeaderResponse> ObserveAsync(LeaderRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         var own = new LeaderRequest { Name = _prefix.Add(request.Name) };
-        while (true)
+        for (var pauses = 0; ; pauses++)
         {
             var answers = _sender.StreamAsync(Service + "Observe", own, LeaderResponse.Parser, cancellationToken).GetAsyncEnumerator(cancellationToken);
             await using var ended = answers.ConfigureAwait(false);
@@ -79,11 +79,12 @@ public sealed class ElectionCalls
                     break;
                 }
 
+                pauses = 0;
                 _prefix.Strip(answers.Current.Kv);
                 yield return answers.Current;
             }
 
-            await _sender.PauseAsync(cancellationToken).ConfigureAwait(false);
+            await _sender.PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -27,7 +27,7 @@ public sealed class KvCalls : IKvCalls
     public async Task<KvEntry?> GetAsync(KvBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new RangeRequest { Key = key.ToByteString(), Revision = options?.AtRevision.Value ?? 0, Serializable = options?.IsSerializable ?? false };
-        var answer = await RangeAsync(request, cancellationToken).ConfigureAwait(false);
+        var answer = _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
         return answer.Kvs.Count == 0 ? null : KvEntry.Of(answer.Kvs[0]);
     }
 
@@ -75,7 +75,7 @@ public sealed class KvCalls : IKvCalls
     /// <inheritdoc />
     public async Task<PutResult> PutAsync(KvBytes key, KvBytes value, PutOptions? options = null, CancellationToken cancellationToken = default)
     {
-        var answer = await PutAsync(PutOptions.Request(key, value, options), cancellationToken).ConfigureAwait(false);
+        var answer = _prefix.Strip(await SendAsync(PutOptions.Request(key, value, options), cancellationToken).ConfigureAwait(false));
         return new PutResult(new Revision(answer.Header.Revision), KvEntry.OrNone(answer.PrevKv));
     }
 
@@ -103,7 +103,7 @@ public sealed class KvCalls : IKvCalls
 
     /// <inheritdoc />
     public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default) =>
-        _prefix.Strip(await _sender.ReadAsync(Service + "Range", _prefix.Add(request), RangeResponse.Parser, cancellationToken).ConfigureAwait(false));
+        _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
     public async IAsyncEnumerable<RangeResponse> RangeStreamAsync(RangeRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -118,7 +118,7 @@ public sealed class KvCalls : IKvCalls
 
     /// <inheritdoc />
     public async Task<PutResponse> PutAsync(PutRequest request, CancellationToken cancellationToken = default) =>
-        _prefix.Strip(await _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken).ConfigureAwait(false));
+        _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
     public async Task<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CancellationToken cancellationToken = default) =>
@@ -139,6 +139,12 @@ public sealed class KvCalls : IKvCalls
         _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
 
     internal static bool IsReadOnly(TxnRequest request) => request.Success.Concat(request.Failure).All(IsReadOnly);
+
+    private Task<RangeResponse> SendAsync(RangeRequest request, CancellationToken cancellationToken) =>
+        _sender.ReadAsync(Service + "Range", _prefix.Add(request), RangeResponse.Parser, cancellationToken);
+
+    private Task<PutResponse> SendAsync(PutRequest request, CancellationToken cancellationToken) =>
+        _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken);
 
     private static bool IsReadOnly(RequestOp operation) => operation.RequestCase switch
     {

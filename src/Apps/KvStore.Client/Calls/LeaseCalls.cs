@@ -71,32 +71,32 @@ public sealed class LeaseCalls : ILeaseCalls
         var refusals = 0;
         try
         {
-            while (true)
+            for (var pauses = 0; ; pauses++)
             {
                 try
                 {
                     if (await TryRenewAsync(id, limit.Token).ConfigureAwait(false) is { } answer)
                         return answer.TTL > 0 ? answer : throw new GrpcException(StatusCode.NotFound, NotFound);
                 }
-                catch (GrpcException refused) when (_sender.MayTryNext(refused, ref refusals))
+                catch (GrpcException refused) when (refused.NeverSent || _sender.MayTryNext(refused, ref refusals))
                 {
-                    // A learner refused the call. Try the next endpoint.
+                    // The log-in reached no member, or a learner refused the call. Try the next endpoint.
                 }
 
-                await _sender.PauseAsync(limit.Token).ConfigureAwait(false);
+                await _sender.PauseAsync(refusals > 0 ? 0 : pauses, limit.Token).ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled } && !cancellationToken.IsCancellationRequested)
         {
-            throw new GrpcException(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
+            throw _sender.Reachability.TimedOut(last: null, neverSent: false);
         }
     }
 
     /// <inheritdoc />
     public async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var token = await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-        var refusals = 0;
+        var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
+        var (refusals, pauses) = (0, 0);
         for (var isRefused = false; ;)
         {
             using var stream = Open(token, cancellationToken);
@@ -111,7 +111,7 @@ public sealed class LeaseCalls : ILeaseCalls
                 {
                     // The token is replaced only once.
                     isRefused = true;
-                    token = await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false);
+                    token = await TokenAsync(() => _sender.Token.RenewAsync(token, cancellationToken), cancellationToken).ConfigureAwait(false);
                     break;
                 }
                 catch (GrpcException refused) when (_sender.MayTryNext(refused, ref refusals))
@@ -121,15 +121,14 @@ public sealed class LeaseCalls : ILeaseCalls
 
                 if (answer is null)
                     break;
-                (isRefused, refusals) = (false, 0);
+                (isRefused, refusals, pauses) = (false, 0, 0);
                 if (answer.TTL <= 0)
                     yield break;
                 yield return answer;
                 await Task.Delay(LongTimes.Pause(TimeSpan.FromSeconds(answer.TTL / 3.0)), _sender.Options.Time, cancellationToken).ConfigureAwait(false);
             }
 
-            if (!isRefused)
-                await _sender.PauseAsync(cancellationToken).ConfigureAwait(false);
+            await _sender.PauseAsync(refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -148,6 +147,23 @@ public sealed class LeaseCalls : ILeaseCalls
         {
             using var stream = Open(await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false), cancellationToken);
             return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Repeats a log-in while it reaches no member.</summary>
+    private async Task<string?> TokenAsync(Func<Task<string?>> logIn, CancellationToken cancellationToken)
+    {
+        var repeats = new CallRepeats(_sender, RepeatRule.Never, _sender.Options.CallTimeout, _sender.Options.Time.GetTimestamp());
+        while (true)
+        {
+            try
+            {
+                return await logIn().ConfigureAwait(false);
+            }
+            catch (GrpcException unreached) when (unreached.NeverSent)
+            {
+                await repeats.PauseOrThrowAsync(Service + "LeaseKeepAlive", unreached, token: null, cancellationToken).ConfigureAwait(false);
+            }
         }
     }
 

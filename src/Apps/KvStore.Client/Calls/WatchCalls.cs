@@ -16,7 +16,34 @@ public sealed class WatchCalls : IWatchCalls
     }
 
     /// <inheritdoc cref="IWatchCalls.StartAsync" />
-    public Task<KeyWatch> StartAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default)
+    public Task<KeyWatch> StartAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
+        KeyWatch.StartAsync(Open(range, options), cancellationToken);
+
+    /// <inheritdoc />
+    public async IAsyncEnumerable<WatchBatch> WatchAsync(
+        KeyRange range, WatchOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        // Cancelling ends this watch, so it needs no KeyWatch, which makes two tasks for each batch to outlive a cancelled read.
+        var isConfirmed = false;
+        await foreach (var answer in Open(range, options).ReadAllAsync(cancellationToken).ConfigureAwait(false))
+        {
+            if (answer.Canceled)
+                throw KeyWatch.Why(answer);
+            if (isConfirmed)
+                yield return WatchBatch.Of(answer);
+            isConfirmed = true;
+        }
+    }
+
+    /// <summary>Creates a watch from a message of etcd's API. The watch starts with the first read.</summary>
+    /// <param name="request">What to watch.</param>
+    /// <param name="requiresLeader">True: continue at another member if this one has no leader.</param>
+    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) => new(_sender, _prefix, request, requiresLeader);
+
+    async Task<IKeyWatch> IWatchCalls.StartAsync(KeyRange range, WatchOptions? options, CancellationToken cancellationToken) =>
+        await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
+
+    private Watcher Open(KeyRange range, WatchOptions? options)
     {
         options ??= new WatchOptions();
         var request = new WatchCreateRequest
@@ -33,26 +60,6 @@ public sealed class WatchCalls : IWatchCalls
             request.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
         if (options.IgnoresDeletes)
             request.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
-        return KeyWatch.StartAsync(Open(request, options.RequiresLeader), cancellationToken);
+        return Open(request, options.RequiresLeader);
     }
-
-    /// <inheritdoc />
-    public async IAsyncEnumerable<WatchBatch> WatchAsync(
-        KeyRange range, WatchOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        var watch = await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
-        await using (watch.ConfigureAwait(false))
-        {
-            while (true)
-                yield return await watch.ReadAsync(cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>Creates a watch from a message of etcd's API. The watch starts with the first read.</summary>
-    /// <param name="request">What to watch.</param>
-    /// <param name="requiresLeader">True: continue at another member if this one has no leader.</param>
-    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) => new(_sender, _prefix, request, requiresLeader);
-
-    async Task<IKeyWatch> IWatchCalls.StartAsync(KeyRange range, WatchOptions? options, CancellationToken cancellationToken) =>
-        await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
 }

@@ -56,6 +56,13 @@ public sealed class Session : IKvSession
         var sentAt = client.Options.Time.GetTimestamp();
         var request = new LeaseGrantRequest { TTL = LeaseCalls.Seconds(timeToLive) };
         var granted = await client.Lease.GrantAsync(request, cancellationToken).ConfigureAwait(false);
+        if (client.Options.Time.GetElapsedTime(sentAt).TotalSeconds >= granted.TTL * 2.0 / 3)
+        {
+            // The grant waited for the end of an outage. Counted from its start, the session would be lost before its first renewal.
+            sentAt = client.Options.Time.GetTimestamp();
+            await client.Lease.KeepAliveOnceAsync(granted.ID, cancellationToken).ConfigureAwait(false);
+        }
+
         return new Session(client, new LeaseId(granted.ID), TimeSpan.FromSeconds(granted.TTL), sentAt);
     }
 
@@ -127,6 +134,8 @@ public sealed class Session : IKvSession
         // Returns to the caller at once. The first renewal is later.
         await Task.Yield();
         var end = await UntilEndAsync(sentAt).ConfigureAwait(false);
+        if (end != SessionEnd.Closed)
+            _client.Telemetry.OnSessionLost(Lease, end);
         await _lost.CancelAsync().ConfigureAwait(false);
         return end;
     }

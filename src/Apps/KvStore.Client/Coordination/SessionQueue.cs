@@ -96,7 +96,7 @@ internal sealed class SessionQueue(Session session, KvBytes name)
     /// <summary>Repeats an operation while members are unavailable.</summary>
     public async Task<T> RepeatAsync<T>(Func<Task<T>> act, CancellationToken cancellationToken)
     {
-        while (true)
+        for (var pauses = 0; ; pauses++)
         {
             try
             {
@@ -104,7 +104,7 @@ internal sealed class SessionQueue(Session session, KvBytes name)
             }
             catch (GrpcException away) when (away.Code == StatusCode.Unavailable)
             {
-                await Task.Delay(LongTimes.Pause(session.Client.Options.ResumePause), session.Client.Options.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BackOff.After(pauses, session.Client.Options.ResumePause), session.Client.Options.Time, cancellationToken).ConfigureAwait(false);
             }
         }
     }

@@ -51,7 +51,7 @@ public sealed class KeyWatch : IKeyWatch
     public async IAsyncEnumerable<WatchBatch> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         while (true)
-            yield return await ReadAsync(cancellationToken).ConfigureAwait(false);
+            yield return WatchBatch.Of(await NextAsync(cancellationToken).ConfigureAwait(false));
     }
 
     /// <inheritdoc />
@@ -74,6 +74,7 @@ public sealed class KeyWatch : IKeyWatch
         _closing.Dispose();
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<WatchResponse> NextAsync(CancellationToken cancellationToken)
     {
         // Keeps the pending step of a cancelled read for the next one, so that no batch is lost.
@@ -85,7 +86,7 @@ public sealed class KeyWatch : IKeyWatch
         return answer.Canceled ? throw Why(answer) : answer;
     }
 
-    private static Exception Why(WatchResponse answer)
+    internal static Exception Why(WatchResponse answer)
     {
         if (answer.CompactRevision != 0)
             return new CompactedException(new Revision(answer.CompactRevision));

@@ -42,7 +42,11 @@ public sealed record WatchBatch(Revision Revision, IReadOnlyList<WatchEvent> Eve
     /// <summary>True for a progress notification, which contains no events.</summary>
     public bool IsProgress => Events.Count == 0;
 
-    internal static WatchBatch Of(WatchResponse answer) => answer.Events.Count == 0
-        ? new WatchBatch(new Revision(answer.Header.Revision), [])
-        : new WatchBatch(new Revision(answer.Events[^1].Kv.ModRevision), [.. answer.Events.Select(WatchEvent.Of)]);
+    internal static WatchBatch Of(WatchResponse answer)
+    {
+        var events = new WatchEvent[answer.Events.Count];
+        for (var i = 0; i < events.Length; i++)
+            events[i] = WatchEvent.Of(answer.Events[i]);
+        return new WatchBatch(events is [.., var last] ? last.Entry.ModRevision : new Revision(answer.Header.Revision), events);
+    }
 }

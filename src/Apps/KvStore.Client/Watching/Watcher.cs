@@ -20,6 +20,7 @@ public sealed class Watcher
     private string? _token;
     private bool _isTokenRefused;
     private int _refusals;
+    private string? _breakReason;
 
     internal Watcher(CallSender sender, KeyPrefix prefix, WatchCreateRequest request, bool requiresLeader)
     {
@@ -37,12 +38,13 @@ public sealed class Watcher
     {
         var confirmed = false;
         var canceled = false;
+        var pauses = 0;
         while (!canceled)
         {
             using var stream = await OpenAsync(cancellationToken).ConfigureAwait(false);
             while (!canceled && stream is not null && await NextAsync(stream, cancellationToken).ConfigureAwait(false) is { } answer)
             {
-                canceled = answer.Canceled;
+                (canceled, pauses, _breakReason) = (answer.Canceled, 0, null);
                 if (!Follow(answer) || (answer.Created && !answer.Canceled && confirmed))
                     continue;
                 confirmed |= answer.Created;
@@ -50,8 +52,12 @@ public sealed class Watcher
             }
 
             Volatile.Write(ref _stream, null);
-            if (!canceled)
-                await _sender.PauseAsync(cancellationToken).ConfigureAwait(false);
+            if (canceled)
+                break;
+            if (confirmed && pauses == 0)
+                _sender.Telemetry.OnWatchInterrupted(_request.StartRevision, _breakReason ?? "the member ended the stream");
+            // A learner's refusal is no outage: the next endpoint gets its turn soon.
+            await _sender.PauseAsync(_refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -84,15 +90,17 @@ public sealed class Watcher
             Volatile.Write(ref _stream, stream);
             return stream;
         }
-        catch (GrpcException failed) when (MayOpenAnother(failed))
+        catch (GrpcException failed) when (cancellationToken.IsCancellationRequested || MayOpenAnother(failed))
         {
             stream?.Dispose();
+            cancellationToken.ThrowIfCancellationRequested();
             return null;
         }
     }
 
     /// <summary>The next complete answer. Null if the stream broke and the watch can continue on a new one.</summary>
-    private async Task<WatchResponse?> NextAsync(DuplexCall<WatchRequest, WatchResponse> stream, CancellationToken cancellationToken)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<WatchResponse?> NextAsync(DuplexCall<WatchRequest, WatchResponse> stream, CancellationToken cancellationToken)
     {
         WatchResponse? begun = null;
         try
@@ -113,6 +121,7 @@ public sealed class Watcher
         }
         catch (GrpcException failed) when (MayOpenAnother(failed))
         {
+            _breakReason = failed.Message;
             // Drops received fragments, because the next stream starts with their revision.
             return null;
         }

@@ -67,6 +67,8 @@ internal static class GlobalFlags
             ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
             SendBytesMax = Bytes(flags, "--max-request-bytes", SendBytesDefault),
             OnTrace = flags.GetValue<bool>("--debug") ? trace : null,
+            // etcdctl waits for its timeout whatever the cause, and scripts rely on its text and exit code.
+            FailsFast = false,
         };
     }
 

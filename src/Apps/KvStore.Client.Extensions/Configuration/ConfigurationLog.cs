@@ -1,0 +1,22 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Client.Extensions;
+
+/// <summary>Gives the host's log to the configuration providers. A host loads its configuration before it has a log.</summary>
+internal sealed class ConfigurationLog(IConfiguration? configuration = null, ILoggerFactory? logs = null) : IHostedService
+{
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        if (configuration is IConfigurationRoot root && logs is not null)
+        {
+            foreach (var provider in root.Providers.OfType<KvStoreConfigurationProvider>())
+                provider.LogTo(logs);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+}

@@ -1,0 +1,103 @@
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Decides whether and when one failed call is sent again. Reads and idempotent writes are repeated if a member is unavailable, other writes only if they
+/// were certainly never sent. Every call is repeated if it was refused before anything was done: because of its token, because users changed, or by a
+/// learner. Made at the first failure, so that a call that succeeds at once does not pay for it.
+/// </summary>
+internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? timeout, long started)
+{
+    /// <summary>The first pause after all members answered that they are unavailable, as in etcd's client. Most elections are short.</summary>
+    private static readonly TimeSpan UnavailablePause = TimeSpan.FromMilliseconds(25);
+
+    private GrpcException? _last;
+    private bool _wasSent;
+    private bool _mayRenew = true;
+    private bool _isTokenRefused;
+    private int _refusals;
+    private int _unavailable;
+    private int _unreached;
+
+    /// <summary>The token for the next attempt.</summary>
+    /// <param name="sent">The token of the last attempt.</param>
+    /// <param name="cancellationToken">Ends the log-in.</param>
+    public async ValueTask<string?> TokenAsync(string? sent, CancellationToken cancellationToken)
+    {
+        if (!_isTokenRefused)
+            return await sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
+        var renewed = await sender.Token.RenewAsync(sent, cancellationToken).ConfigureAwait(false);
+        _isTokenRefused = false;
+        return renewed;
+    }
+
+    /// <summary>Waits until the next attempt is due. If there is none, throws the error for the caller.</summary>
+    public async Task PauseOrThrowAsync(string path, GrpcException failure, string? token, CancellationToken cancellationToken)
+    {
+        if (failure.Code == StatusCode.Canceled && cancellationToken.IsCancellationRequested)
+            throw new OperationCanceledException(CanceledText(failure), failure, cancellationToken);
+        var pause = PauseAfter(failure, token) ?? throw sender.Reachability.Explained(failure, _last);
+        _last = failure;
+        _wasSent |= !failure.NeverSent;
+        sender.Telemetry.Log.CallRepeated(path, failure.Message);
+        var left = sender.Remaining(started, timeout);
+        var isLast = left <= pause;
+        await Task.Delay(isLast ? left!.Value : pause, sender.Options.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (cancellationToken.IsCancellationRequested)
+            throw new TaskCanceledException(CanceledText(failure), failure, cancellationToken);
+        if (isLast)
+            throw failure is { Code: StatusCode.Unavailable, NeverSent: false } ? sender.Reachability.Explained(failure) : sender.Reachability.TimedOut(failure, !_wasSent);
+    }
+
+    /// <summary>Null if the call must not be sent again.</summary>
+    private TimeSpan? PauseAfter(GrpcException failure, string? token)
+    {
+        var endpoints = sender.Options.Endpoints.Count;
+        if (MayRenewToken(failure, token) || sender.MayTryNext(failure, ref _refusals))
+            return _refusals > 1 && _refusals % endpoints == 0 ? LongTimes.Pause(sender.Options.ResumePause) : TimeSpan.Zero;
+        if (failure.Code != StatusCode.Unavailable || failure.Message == CallSender.NotForLearners)
+            return null;
+        if (failure.NeverSent)
+        {
+            sender.Reachability.ThrowIfMisconfigured(failure);
+            return BackOff.After(_unreached++, sender.Options.ResumePause);
+        }
+
+        // A log-in has had its own repeats.
+        if (rule != RepeatRule.IfUnavailable || failure.IsOfLogIn || ++_unavailable >= CallSender.RefusalsMax * endpoints)
+            return null;
+        return _unavailable % endpoints == 0 ? BackOff.After(_unavailable / endpoints - 1, UnavailablePause) : TimeSpan.Zero;
+    }
+
+    /// <summary>The token is replaced only once, unless the reason is that users are changing.</summary>
+    private bool MayRenewToken(GrpcException failure, string? token)
+    {
+        if (!_mayRenew || !sender.Token.Mends(failure.Message, token))
+            return false;
+        _mayRenew = AuthToken.IsOvertaken(failure.Message) && ++_refusals < CallSender.RefusalsMax;
+        return _isTokenRefused = true;
+    }
+
+    private string CanceledText(GrpcException last) => $"{GrpcTexts.Canceled} ({sender.Reachability.Describe(last)})";
+}
+
+/// <summary>Pauses that grow with each failure, by the factor of gRPC's connection back-off.</summary>
+internal static class BackOff
+{
+    private const double Factor = 1.6;
+
+    /// <summary>Far less than gRPC's two minutes, because sessions and locks depend on finding a restarted member soon.</summary>
+    private const double MillisMax = 1_000;
+
+    /// <summary>The next pause. It is up to a fifth shorter, so that clients that failed together do not come back together.</summary>
+    /// <param name="pauses">The number of pauses since the last success.</param>
+    /// <param name="first">The first pause.</param>
+    public static TimeSpan After(int pauses, TimeSpan first)
+    {
+        var firstMillis = Math.Max(1, LongTimes.Pause(first).TotalMilliseconds);
+        var millis = Math.Min(firstMillis * Math.Pow(Factor, pauses), Math.Max(firstMillis, MillisMax));
+        return TimeSpan.FromMilliseconds(millis * (0.8 + 0.2 * Random.Shared.NextDouble()));
+    }
+}

@@ -1,0 +1,29 @@
+using KvStore.Primitives;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Client;
+
+/// <summary>All log lines of the client. None contains a key, a value, a password or a token.</summary>
+internal static partial class ClientLog
+{
+    [LoggerMessage(EventId = 1, Message = "Connected to {Endpoint}")]
+    public static partial void Connected(this ILogger log, LogLevel level, string endpoint);
+
+    [LoggerMessage(EventId = 2, Message = "Cannot connect to {Endpoint}: {Reason}")]
+    public static partial void NotConnected(this ILogger log, LogLevel level, string endpoint, string reason);
+
+    [LoggerMessage(3, LogLevel.Debug, "Trying {Method} again after: {Reason}")]
+    public static partial void CallRepeated(this ILogger log, string method, string reason);
+
+    [LoggerMessage(EventId = 4, Message = "{Method} failed: {Reason}")]
+    public static partial void CallFailed(this ILogger log, LogLevel level, string method, string reason);
+
+    [LoggerMessage(5, LogLevel.Information, "A watch was interrupted and will continue at revision {Revision}: {Reason}")]
+    public static partial void WatchInterrupted(this ILogger log, long revision, string reason);
+
+    [LoggerMessage(6, LogLevel.Warning, "The session with lease {Lease} was lost, with its locks and leaderships: {Reason}")]
+    public static partial void SessionLost(this ILogger log, LeaseId lease, SessionEnd reason);
+
+    [LoggerMessage(7, LogLevel.Warning, "Cannot load the new certificate files; still using the old ones")]
+    public static partial void CertificatesUnreadable(this ILogger log, Exception failure);
+}

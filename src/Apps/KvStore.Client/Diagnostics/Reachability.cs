@@ -1,0 +1,99 @@
+using System.Collections.Concurrent;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using Microsoft.Extensions.Logging;
+
+namespace KvStore.Client;
+
+/// <summary>Remembers which endpoints cannot be reached and why, logs the changes, and puts the causes into errors. Thread-safe.</summary>
+internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
+{
+    /// <summary>How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from it.</summary>
+    private static readonly TimeSpan WarningPeriod = TimeSpan.FromSeconds(30);
+
+    private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(StringComparer.Ordinal);
+    private volatile bool _wasConnected;
+
+    public void OnDialed(EndpointName endpoint, ConnectionFailure? failure)
+    {
+        if (failure is null)
+        {
+            _wasConnected = true;
+            telemetry.Log.Connected(_failures.TryRemove(endpoint.Text, out _) ? LogLevel.Information : LogLevel.Debug, endpoint.Text);
+            return;
+        }
+
+        var isKnown = _failures.TryGetValue(endpoint.Text, out var last) && last.Failure == failure && options.Time.GetElapsedTime(last.WarnedAt) < WarningPeriod;
+        if (!isKnown)
+            _failures[endpoint.Text] = (failure, options.Time.GetTimestamp());
+        telemetry.Log.NotConnected(isKnown ? LogLevel.Debug : LogLevel.Warning, endpoint.Text, failure.Reason);
+        telemetry.OnNotConnected(endpoint, failure.Cause);
+    }
+
+    /// <summary>
+    /// Throws if no endpoint can work with these options. Options that have worked once are not wrong: somebody is changing certificates, and watches
+    /// must outlive that.
+    /// </summary>
+    public void ThrowIfMisconfigured(GrpcException? last)
+    {
+        if (!options.FailsFast || _wasConnected)
+            return;
+        var failures = options.Endpoints.Select(FailureOf).OfType<ConnectionFailure>().Where(static failure => failure.IsPermanent).ToList();
+        if (failures.Count == options.Endpoints.Count)
+            throw new KvConfigurationException(failures, last);
+    }
+
+    /// <summary>The error of a call whose time is over.</summary>
+    /// <param name="last">The last failure before that.</param>
+    /// <param name="neverSent">True if no attempt left the process.</param>
+    public GrpcException TimedOut(GrpcException? last, bool neverSent) =>
+        new(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: last) { NeverSent = neverSent, Endpoint = last?.Endpoint, Detail = Describe(last) };
+
+    /// <summary>The same failure with its endpoint in the message. The texts of servers are left alone, because programs compare them.</summary>
+    /// <param name="failure">The failure that ends the call.</param>
+    /// <param name="before">The failure of the attempt before.</param>
+    public GrpcException Explained(GrpcException failure, GrpcException? before = null)
+    {
+        var isLate = failure.Status == new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
+        if (failure.Detail is not null || failure is KvConfigurationException || (!isLate && failure.GetBaseException() is GrpcException))
+            return failure;
+        return new GrpcException(failure.Status, failure.Trailers, (isLate ? before : null) ?? failure.InnerException)
+        {
+            NeverSent = failure.NeverSent && before is null or { NeverSent: true },
+            IsOfLogIn = failure.IsOfLogIn && before is null,
+            Endpoint = failure.Endpoint,
+            Detail = isLate ? Describe(failure) : $"at {failure.Endpoint ?? string.Join(" or ", options.Endpoints)}",
+        };
+    }
+
+    /// <summary>Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.</summary>
+    public string Describe(GrpcException? last) => last switch
+    {
+        { NeverSent: false, Endpoint: { } endpoint, Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } =>
+            $"{endpoint}: connected, but no answer; the member may have no leader or be overloaded",
+        { NeverSent: false, Endpoint: { } endpoint } => $"{endpoint}: {last.Status.Message}",
+        _ => string.Join("; ", options.Endpoints.Select(endpoint => FailureOf(endpoint)?.ToString() ?? $"{endpoint}: no answer")),
+    };
+
+    private ConnectionFailure? FailureOf(string endpoint) => _failures.TryGetValue(endpoint, out var last) ? last.Failure : null;
+}
+
+/// <summary>
+/// No endpoint can work with the client's options, for example because of a missing file, a wrong scheme or an unknown CA. Nothing was sent. Correct the
+/// options or the files; repeating the call does not help before that.
+/// </summary>
+public sealed class KvConfigurationException : GrpcException
+{
+    /// <param name="failures">The failure of each endpoint.</param>
+    /// <param name="inner">The cause, or null.</param>
+    public KvConfigurationException(IReadOnlyList<ConnectionFailure> failures, Exception? inner = null)
+        : base(new GrpcStatus(StatusCode.Unavailable, $"cannot connect to {string.Join("; ", failures)}"), inner: inner)
+    {
+        Failures = failures;
+        NeverSent = true;
+        Endpoint = failures is [.., var last] ? last.Endpoint : null;
+    }
+
+    /// <summary>The failure of each endpoint.</summary>
+    public IReadOnlyList<ConnectionFailure> Failures { get; }
+}
