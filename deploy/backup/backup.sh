@@ -3,12 +3,15 @@
 #
 #   backup.sh FOLDER KEEP
 #
-# Set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY first. The snapshot comes from the first healthy endpoint.
+# Set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY first. With authentication, use the certificate of a user with the
+# role root, or also set KVCTL_USER and KVCTL_PASSWORD. The snapshot comes from the first endpoint that has the current data.
 set -euo pipefail
 
 folder=${1:?"usage: backup.sh FOLDER KEEP"}
 keep=${2:?"usage: backup.sh FOLDER KEEP"}
 [[ "$keep" =~ ^[1-9][0-9]*$ ]] || { echo "backup.sh: KEEP is a number above 0, not '$keep'" >&2; exit 2; }
+: "${KVCTL_ENDPOINTS:?"set it to the client URLs of the members"}"
+command -v kvctl >/dev/null || { echo "backup.sh: kvctl is not on the PATH ($PATH)" >&2; exit 1; }
 
 umask 077
 mkdir -p "$folder"
@@ -19,7 +22,8 @@ trap 'rm -f "$file.part" "$file.part.part"' EXIT
 taken=""
 for endpoint in ${KVCTL_ENDPOINTS//,/ }; do
   export KVCTL_ENDPOINTS=$endpoint
-  if kvctl endpoint health >/dev/null && kvctl snapshot save "$file.part" >/dev/null; then taken=$endpoint; break; fi
+  # A linearizable read fails on a member that is cut off or corrupt. `endpoint health` would also fail while the quota is full.
+  if kvctl get health --keys-only >/dev/null && kvctl snapshot save "$file.part" >/dev/null; then taken=$endpoint; break; fi
 done
 [ -n "$taken" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
 status=$(kvctl snapshot status "$file.part" -w json)
