@@ -1,0 +1,72 @@
+using KvStore.Testing;
+
+namespace KvStore.Operations.Tests;
+
+/// <summary>The blocks of the guide that need no ssh, systemd, cron or apt.</summary>
+public sealed class OneMachineTests : IDisposable
+{
+    private readonly LocalMachine _machine = new();
+
+    [Fact]
+    public async Task Health_Space_Downgrade_AsWritten()
+    {
+        await _machine.StartAsync("--quota-backend-bytes", "2500000");
+        (await _machine.RunBlockAsync("health")).Should().Contain("[+]linearizable_read ok");
+        (await _machine.RunBlockAsync("slow-disk")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
+        (await _machine.AttemptAsync(OperationsGuide.Block("corrupt"))).Errors.Should().Contain("no member is named by an alarm CORRUPT");
+
+        var full = await _machine.AttemptAsync("head -c 1000000 /dev/zero > value; for i in 1 2 3 4 5; do kvctl put k < value; done");
+        full.Errors.Should().Contain("database space exceeded");
+        await _machine.ShellAsync("until [[ $(kvctl alarm list) = *NOSPACE* ]]; do sleep 0.2; done");
+        (await _machine.RunBlockAsync("backup")).Should().StartWith("backups/kvstore-", "a full quota must not stop backups");
+        await _machine.RunBlockAsync("compact");
+        await _machine.RunBlockAsync("space-again");
+        (await _machine.ShellAsync("kvctl alarm list; kvctl put k < value")).Should().Be("OK\n");
+        (await _machine.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Contain("Downgrade enable success");
+    }
+
+    [Fact]
+    public async Task Backups_BeforeAndAfterAuth_AsWritten()
+    {
+        await _machine.StartAsync("--bcrypt-cost", "4");
+        await _machine.RunBlockAsync("backup");
+        (await _machine.RunBlockAsync("backup-verify")).Should().ContainEquivalentOf("total keys");
+        await _machine.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
+        await _machine.RunBlockAsync("backup-user");
+        await _machine.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
+        (await _machine.ShellAsync("kvctl --user root:second put k v")).Should().Be("OK\n");
+        (await _machine.AttemptAsync("kvctl --user root:first get k")).Errors.Should().Contain("authentication failed");
+
+        var before = Backups();
+        await _machine.ShellAsync("./backup.sh backups 2");
+        var kept = Backups();
+        kept.Should().HaveCount(2).And.StartWith(before[1]);
+
+        var refused = await _machine.AttemptAsync("KVCTL_CERT=certs/client.crt KVCTL_KEY=certs/client.key ./backup.sh backups 1");
+        refused.ExitCode.Should().Be(1);
+        refused.Errors.Should().Contain("no member gave a snapshot");
+        Backups().Should().Equal(kept);
+    }
+
+    [Fact]
+    public async Task ToEtcd_Compare_FromEtcd_AsWritten()
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync(@"kvctl put a 1; printf '\0\n\377' | kvctl put bytes");
+        await _machine.RunBlockAsync("to-etcd");
+        using var etcd = ServerProcess.OneMember(Checkout.Etcd, _machine.PathOf("etcd-data"), "--force-new-cluster");
+        etcd.Start();
+        await etcd.UntilReadyAsync();
+        await File.AppendAllTextAsync(_machine.PathOf("settings.sh"), $"{OperationsGuide.Block("etcd-settings")}etcd_url=http://{etcd.Endpoint} etcd_access=()\n");
+        (await _machine.RunBlockAsync("compare")).Should().Be("both have the same 2 keys\n");
+
+        var differing = await _machine.AttemptAsync(@"printf '\0\n\376' | at_etcd put bytes; at_etcd put late 1; compare");
+        differing.ExitCode.Should().Be(1);
+        differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
+        (await _machine.RunBlockAsync("from-etcd")).Should().Contain("Snapshot saved at from-etcd.db");
+    }
+
+    public void Dispose() => _machine.Dispose();
+
+    private string[] Backups() => [.. Directory.GetFiles(_machine.PathOf("backups")).Order(StringComparer.Ordinal)];
+}

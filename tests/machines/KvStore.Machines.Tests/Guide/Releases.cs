@@ -1,0 +1,35 @@
+using KvStore.Testing;
+
+[assembly: AssemblyFixture(typeof(KvStore.Machines.Tests.Releases))]
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>Two Debian packages with different versions, both of the native programs in .cache. They are made when the first test asks.</summary>
+public sealed class Releases : IDisposable
+{
+    public const string OldVersion = "1.0.1";
+    public const string NewVersion = "1.0.2";
+
+    private readonly TestFolder _folder = new();
+    private readonly Lazy<Task<string>> _made;
+
+    public Releases() => _made = new(MakeAsync);
+
+    /// <summary>The folder with old.deb and new.deb.</summary>
+    public Task<string> FolderAsync() => _made.Value;
+
+    public void Dispose() => _folder.Dispose();
+
+    private async Task<string> MakeAsync()
+    {
+        await Host.RunAsync("bash", "-euc", $"""
+            cd "$2"
+            mkdir programs packages
+            for part in publish kvctl; do cp -r "$1/.cache/$part/." programs; done
+            export DEB_COMPRESSION=none
+            mv "$("$1/deploy/package/make-deb.sh" "$PWD/programs" {OldVersion} .)" packages/old.deb
+            mv "$("$1/deploy/package/make-deb.sh" "$PWD/programs" {NewVersion} .)" packages/new.deb
+            """, "releases", Checkout.Root, _folder.Path);
+        return _folder.Combine("packages");
+    }
+}

@@ -1,0 +1,38 @@
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>The move from a busy etcd by snapshot, and back.</summary>
+public sealed class SnapshotMoveTests(Releases releases)
+{
+    [Fact]
+    public async Task FromEtcdAndBack_UnderLoad_LosesNothing()
+    {
+        await using var room = new MachineRoom(releases);
+        await room.StartClusterAsync();
+        await EtcdServer.AddToAsync(room);
+        var writers = new Writers(room);
+        await writers.StartAsync("at_etcd");
+
+        // The check notices clients that were stopped too late.
+        await room.RunBlockAsync("from-etcd");
+        await writers.StopAsync();
+        await room.RunBlockAsync("restore", "BACKUP=from-etcd.db");
+        (await room.FailBlockAsync("compare")).Should().Contain("< \"Key\" : \"load/");
+
+        await room.RunBlockAsync("from-etcd");
+        await room.RunBlockAsync("restore", "BACKUP=from-etcd.db");
+        (await room.RunBlockAsync("compare")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
+        await writers.ExpectAllOnEveryMemberAsync();
+        (await room.ShellAsync("kvctl auth status; kvctl --user root:secret lease timetolive --keys $(kvctl lease list | sed 1d)"))
+            .Should().ContainAll("Authentication Status: true", "attached keys([lock])");
+
+        await writers.StartAsync();
+        await writers.StopAsync();
+        await room.Administrator.CopyAsync(Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdutl"), "/usr/local/bin/");
+        await room.RunBlockAsync("to-etcd");
+        await room.ShellAsync($"on 9 'systemctl stop etcd; rm -r etcd-data'; scp -qr etcd-data root@10.0.0.9:; {EtcdServer.Start}");
+        await room.RunBlockAsync("compare");
+        await writers.ExpectAllInEtcdAsync();
+    }
+}

@@ -1,0 +1,45 @@
+namespace KvStore.Machines.Tests;
+
+/// <summary>
+/// Clients that write during a procedure. One repeats each put until it is acknowledged, as an application would, and notes its key. Four others
+/// overwrite keys 20 times a second over connections that stay open. They end with the room at the latest.
+/// </summary>
+internal sealed class Writers(MachineRoom room)
+{
+    private const string Script = """
+        . ./settings.sh
+        export KVCTL_DIAL_TIMEOUT=10s
+        "$1" bench put --key-prefix steady/ --key-space 200 --clients 4 --conns 3 --rate 20 --duration 1h &
+        until [ -e stop-writing ]; do
+          key=load/$(wc -l < acknowledged) SECONDS=0
+          until "$1" put "$key" "$key"; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.2; done
+          echo "$key" >> acknowledged
+          sleep 0.4
+        done
+        kill -0 $! && rm stop-writing
+        """;
+
+    /// <summary>Returns when some puts are acknowledged. The client is <c>kvctl</c> or the guide's <c>at_etcd</c>.</summary>
+    public async Task StartAsync(string client = "kvctl")
+    {
+        await room.ShellAsync($"touch acknowledged; cat > writers.sh <<'END'\n{Script}\nEND\nsystemd-run --unit writers --collect --same-dir bash writers.sh {client}");
+        await UntilMoreAsync();
+    }
+
+    /// <summary>Fails if a put was not acknowledged within a minute.</summary>
+    public async Task StopAsync()
+    {
+        await UntilMoreAsync();
+        await room.ShellAsync("touch stop-writing");
+        await room.UntilAsync("[ $(systemctl show -P LoadState writers) = not-found ]");
+        await room.ShellAsync("[ ! -e stop-writing ] || { journalctl -u writers | grep -v OK; false; }");
+    }
+
+    public Task ExpectAllOnEveryMemberAsync() => room.ShellAsync($"for n in $MEMBERS; do {Comparison("kvctl --endpoints $(client_url $n)")}; done");
+
+    public Task ExpectAllInEtcdAsync() => room.ShellAsync(Comparison("at_etcd"));
+
+    private static string Comparison(string client) => $"{client} get load/ --prefix --print-value-only | diff - <(sort acknowledged)";
+
+    private Task UntilMoreAsync() => room.UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 3))} ]");
+}
