@@ -4,6 +4,9 @@ using KvStore.Client;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using OpenTelemetry;
+using OpenTelemetry.Metrics;
+using OpenTelemetry.Trace;
 
 namespace KvStore.Integrations.Tests;
 
@@ -47,4 +50,37 @@ public sealed class AspireTests : ApplicationFixture
     [Fact]
     public void Client_NoConnectionString_SaysWhatToSet() =>
         Invoking(() => _service.AddKvStoreClient("kv")).Should().Throw<InvalidOperationException>().WithMessage("*ConnectionStrings:kv*");
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Client_TracesAndMetrics_ReachOpenTelemetryUnlessDisabled(bool isDisabled)
+    {
+        _service.Configuration["ConnectionStrings:kv"] = Server.Endpoint;
+        _service.Configuration["Aspire:KvStore:Client:DisableTracing"] = _service.Configuration["Aspire:KvStore:Client:DisableMetrics"] = $"{isDisabled}";
+        var (spans, metrics) = (new Exporter<System.Diagnostics.Activity>(), new Exporter<Metric>());
+        _service.AddKvStoreClient("kv").Services.AddOpenTelemetry()
+            .WithTracing(tracing => tracing.AddProcessor(new SimpleActivityExportProcessor(spans)))
+            .WithMetrics(meters => meters.AddReader(new BaseExportingMetricReader(metrics)));
+        using var host = _service.Build();
+        host.Services.GetRequiredService<TracerProvider>();
+        var provider = host.Services.GetRequiredService<MeterProvider>();
+
+        await host.Services.GetRequiredService<IKvClient>().Kv.PutAsync("key", "value");
+        provider.ForceFlush();
+
+        (spans.HasItems, metrics.HasItems).Should().Be((!isDisabled, !isDisabled));
+    }
+
+    private sealed class Exporter<T> : BaseExporter<T>
+        where T : class
+    {
+        public bool HasItems { get; private set; }
+
+        public override ExportResult Export(in Batch<T> batch)
+        {
+            HasItems |= batch.Count > 0;
+            return ExportResult.Success;
+        }
+    }
 }

@@ -16,7 +16,6 @@ namespace Microsoft.Extensions.Hosting;
 public static class KvStoreAspireClient
 {
     private const string Section = "Aspire:KvStore:Client";
-    private const string TelemetrySource = "KvStore.Client";
 
     /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/>.</summary>
     /// <param name="builder">The application.</param>
@@ -59,9 +58,9 @@ public static class KvStoreAspireClient
         if (!IsSet("DisableHealthChecks") && builder.Properties.TryAdd($"{Section}:{check}", true))
             builder.Services.AddHealthChecks().AddKvStore(check, clientKey: clientKey);
         if (!IsSet("DisableTracing"))
-            builder.Services.ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource(TelemetrySource));
+            builder.Services.ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource(KvClient.TelemetryName));
         if (!IsSet("DisableMetrics"))
-            builder.Services.ConfigureOpenTelemetryMeterProvider(static metrics => metrics.AddMeter(TelemetrySource));
+            builder.Services.ConfigureOpenTelemetryMeterProvider(static metrics => metrics.AddMeter(KvClient.TelemetryName));
         return builder;
     }
 }
