@@ -1,0 +1,97 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>What kvctl and the member say when TLS fails. The member requires TLS 1.3 and client certificates.</summary>
+public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFixture<TlsFailureTests.TlsMember>
+{
+    private string Url => "https://" + member.Server.Endpoint;
+
+    [Theory]
+    [InlineData("ca.crt", "requires a client certificate")]
+    [InlineData("other/ca.crt", "certificate signed by unknown authority")]
+    public async Task EndpointHealth_NamesTheCause_BeforeEtcdctlsLines(string authority, string cause)
+    {
+        var errors = await UntilErrorsHaveAsync(cause, "--endpoints", Url, "--cacert", member.Folder.Combine(authority), "endpoint", "health");
+        errors.Split('\n')[0].Should().ContainAll(member.Server.Endpoint, cause);
+        errors.Should().EndWith($"}}\n{Url} is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n");
+    }
+
+    /// <summary>A slow machine only makes fewer attempts.</summary>
+    [Fact]
+    public async Task Get_WithoutACertificate_ConnectsOncePerBackOff()
+    {
+        const string Rejected = "client didn't provide a certificate";
+        var before = member.Server.Process.Errors.Split(Rejected).Length;
+        var run = new CtlRun();
+        (await run.RunAsync("--endpoints", Url, "--cacert", member.Folder.Combine("ca.crt"), "get", "k")).Should().Be(1);
+        run.Errors.Should().EndWith("Error: context deadline exceeded\n");
+        await member.Server.Process.UntilPrintedAsync(Rejected);
+        (member.Server.Process.Errors.Split(Rejected).Length - before).Should().BeLessThan(10, "pauses that double from 0.25 s allow five attempts in 5 s");
+    }
+
+    [Fact]
+    public async Task ClientInClearText_IsNamedInTheMembersLog()
+    {
+        using var client = ChildProcess.Start(Checkout.Ctl, ["--endpoints", "http://" + member.Server.Endpoint, "--command-timeout=1m", "get", "k"]);
+        await member.Server.Process.UntilPrintedAsync("tls: first record does not look like a TLS handshake");
+        member.Server.Process.Errors.Should().MatchRegex("rejected connection on client endpoint.*clear text to a TLS port and must use https://");
+    }
+
+    /// <summary>Several attempts, because closing the connection could overtake the alert.</summary>
+    [Fact]
+    public async Task Client_WithAnOldTlsVersion_GetsAnAlertWithTheCause()
+    {
+        for (var attempt = 0; attempt < 20; attempt++)
+        {
+            using var socket = new TcpClient();
+            await socket.ConnectAsync(IPAddress.Loopback, member.Server.ClientPort);
+            await using var tls = new SslStream(socket.GetStream());
+            var old = new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", EnabledSslProtocols = SslProtocols.Tls12 };
+            var refused = await Awaiting(() => tls.AuthenticateAsClientAsync(old)).Should().ThrowAsync<AuthenticationException>();
+            refused.Which.ToString().Should().Contain("alert protocol version");
+        }
+    }
+
+    /// <summary>The command always runs until its time limit. So the limit is short, and is raised if the machine was too slow for one handshake.</summary>
+    private static async Task<string> UntilErrorsHaveAsync(string text, params string[] words)
+    {
+        for (var millis = 500; ; millis *= 2)
+        {
+            var run = new CtlRun();
+            (await run.RunAsync([$"--command-timeout={millis}ms", "--dial-timeout=1m", .. words])).Should().Be(1);
+            if (run.Errors.Contains(text, StringComparison.Ordinal) || millis > 10_000)
+                return run.Errors;
+        }
+    }
+
+    public sealed class TlsMember : IAsyncLifetime
+    {
+        public TlsMember() => Server = ServerProcess.Cluster(Checkout.Server, Folder.Path, 1, "https", _ =>
+            ["--cert-file", Folder.Combine("m1.crt"), "--key-file", Folder.Combine("m1.key"), "--trusted-ca-file", Folder.Combine("ca.crt"), "--peer-auto-tls", "--tls-min-version=TLS1.3"])[0];
+
+        public TestFolder Folder { get; } = new();
+
+        public ServerProcess Server { get; }
+
+        public async ValueTask InitializeAsync()
+        {
+            await TestCertificates.MakeAsync(Folder.Path, "ca");
+            await TestCertificates.MakeAsync(Folder.Path, "member", "m1", "127.0.0.1");
+            await TestCertificates.MakeAsync(Folder.Combine("other"), "ca");
+            Server.Start();
+            await Server.UntilReadyAsync();
+        }
+
+        public ValueTask DisposeAsync()
+        {
+            Server.Dispose();
+            Folder.Dispose();
+            return ValueTask.CompletedTask;
+        }
+    }
+}
