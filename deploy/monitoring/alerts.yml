@@ -1,4 +1,5 @@
-# docs/OPERATIONS.md says what to do, under the alert's name (runbook_url).
+# docs/OPERATIONS.md says what to do, under the alert's name (runbook_url). The link leads to the page that the package installs,
+# or to the URL in the external label kvstore_runbook (prometheus.yml).
 groups:
   - name: kvstore
     rules:
@@ -8,55 +9,58 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          runbook_url: "docs/OPERATIONS.md#memberdown"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#memberdown'
       - alert: QuorumAtRisk
-        expr: sum by (job) (up{job=~".*(kvstore|etcd).*"}) < (count by (job) (up{job=~".*(kvstore|etcd).*"}) + 3) / 2
+        # Only while a member is down: clusters of one or two never survive a failure.
+        expr: >-
+          sum by (job) (up{job=~".*(kvstore|etcd).*"}) < (count by (job) (up{job=~".*(kvstore|etcd).*"}) + 3) / 2
+          and min by (job) (up{job=~".*(kvstore|etcd).*"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: one more failure stops writes, or writes have already stopped."
-          runbook_url: "docs/OPERATIONS.md#quorumatrisk"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#quorumatrisk'
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no leader."
-          runbook_url: "docs/OPERATIONS.md#noleader"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#noleader'
       - alert: LeaderChangesOften
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the leader changed {{ $value }} times in 15 minutes; the network or a disk is too slow for the election timeout."
-          runbook_url: "docs/OPERATIONS.md#leaderchangesoften"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#leaderchangesoften'
       - alert: ProposalsFail
         expr: rate(etcd_server_proposals_failed_total[15m]) > 5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} proposals fail every second."
-          runbook_url: "docs/OPERATIONS.md#proposalsfail"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#proposalsfail'
       - alert: LogSyncSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: 99th percentile of a log sync is {{ $value }} s."
-          runbook_url: "docs/OPERATIONS.md#logsyncslow"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#logsyncslow'
       - alert: StoreWriteSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: 99th percentile of a store write is {{ $value }} s."
-          runbook_url: "docs/OPERATIONS.md#storewriteslow"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#storewriteslow'
       - alert: PeersSlow
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} to {{ $labels.To }}: 99th percentile of a round trip is {{ $value }} s."
-          runbook_url: "docs/OPERATIONS.md#peersslow"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#peersslow'
       - alert: RequestsFail
         expr: >-
           100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
@@ -65,18 +69,41 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} % of {{ $labels.grpc_method }} fail."
-          runbook_url: "docs/OPERATIONS.md#requestsfail"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#requestsfail'
       - alert: SpaceLow
         expr: 100 * etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 85
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its quota; at 100 % it refuses writes."
-          runbook_url: "docs/OPERATIONS.md#spacelow"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacelow'
       - alert: FileDescriptorsLow
         expr: 100 * process_open_fds / process_max_fds > 80
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} % of its file descriptors open."
-          runbook_url: "docs/OPERATIONS.md#filedescriptorslow"
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#filedescriptorslow'
+      - alert: AlarmRaised
+        # Every member reports every alarm.
+        expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes: the alarm {{ $labels.alarm_type }} is raised for member {{ $labels.server_id }}."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#alarmraised'
+      - alert: SpaceRunsOut
+        # Four hours even out the rise and fall between compactions. A size that no longer grows is left to SpaceLow. A negative quota means no limit.
+        expr: >-
+          predict_linear(etcd_mvcc_db_total_size_in_bytes[4h], 4 * 3600) > (etcd_server_quota_backend_bytes > 0)
+          and delta(etcd_mvcc_db_total_size_in_bytes[1h]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fills its quota within four hours if it keeps growing at this rate."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacerunsout'
+      - alert: CertificateExpires
+        expr: kvstore_certificate_expiration_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a certificate in {{ $labels.file }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#certificateexpires'

@@ -21,6 +21,13 @@ public sealed partial class AlertTests
     }
 
     [Fact]
+    public async Task Rules_PassTheirTestsInPromtool()
+    {
+        var result = await ChildProcess.RunAsync(Checkout.Promtool, ["test", "rules", Path.Combine(Checkout.Root, "deploy/monitoring/alerts.test.yml")]);
+        result.ExitCode.Should().Be(0, result.Output + result.Errors);
+    }
+
+    [Fact]
     public void LinksInsideTheGuide_LeadToHeadings()
     {
         var anchors = Heading().Matches(Guide).Select(match => AnchorOf(match.Groups[1].Value)).ToHashSet(StringComparer.Ordinal);
@@ -33,7 +40,7 @@ public sealed partial class AlertTests
     [GeneratedRegex(@"^\s+- alert: (\S+)$", RegexOptions.Multiline)]
     private static partial Regex Alert();
 
-    [GeneratedRegex(@"^\s+runbook_url: ""docs/OPERATIONS\.md#(\S+)""$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^\s+runbook_url: '\{\{ or \$externalLabels\.kvstore_runbook ""file:///usr/share/doc/kvstore/OPERATIONS\.md"" \}\}#(\S+)'$", RegexOptions.Multiline)]
     private static partial Regex Runbook();
 
     [GeneratedRegex(@"^### (.+)$", RegexOptions.Multiline)]

@@ -56,7 +56,7 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
     [GeneratedRegex(@"^# TYPE (\S+) ", RegexOptions.Multiline)]
     private static partial Regex Exposed();
 
-    [GeneratedRegex(@"\b(etcd|grpc_server|process)_[a-z_]+\b")]
+    [GeneratedRegex(@"\b(etcd|grpc_server|process|kvstore(?!_runbook))_[a-z_]+\b")]
     private static partial Regex Metric();
 
     [GeneratedRegex("_bucket$")]

@@ -55,7 +55,7 @@ public sealed class FullMemberTests
         free["etcd_mvcc_db_total_size_in_bytes"].Should().BeGreaterThan(0.94 * Quota);
 
         var test = folder.Combine("alerts.test.yml");
-        await File.WriteAllTextAsync(test, AlertTest([(full, "SpaceLow"), (freed, null), (free, null)]));
+        await File.WriteAllTextAsync(test, AlertTest([(full, ["SpaceLow", "AlarmRaised"]), (freed, []), (free, [])]));
         var judged = await ChildProcess.RunAsync(Checkout.Promtool, ["test", "rules", test]);
         judged.ExitCode.Should().Be(0, judged.Output + judged.Errors);
     }
@@ -97,30 +97,29 @@ public sealed class FullMemberTests
     private static JsonElement Line(ServerProcess member, string word) =>
         JsonSerializer.Deserialize<JsonElement>(member.Process.Errors.Split('\n').Single(line => line.Contains(word, StringComparison.Ordinal)));
 
-    /// <summary>Each page as Prometheus scrapes it from three members, one page after the other, and the only alert that fires at the end of it.</summary>
-    private static string AlertTest((MetricsPage Page, string? Alert)[] steps)
+    /// <summary>Each page as Prometheus scrapes it from a cluster of one, one page after the other, and the only alerts that fire at the end of it.</summary>
+    private static string AlertTest((MetricsPage Page, string[] Alerts)[] steps)
     {
         var text = new StringBuilder($"rule_files: ['{RulesPath}']\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n");
         foreach (var sample in steps.SelectMany(step => step.Page.Samples).Append("up").Distinct().Where(sample => MattersTo(steps, sample)))
         {
             var values = string.Join(' ', steps.Select(step => string.Create(CultureInfo.InvariantCulture, $"{(sample == "up" ? 1 : step.Page[sample]):F9}x{StepMinutes - 1}")));
-            for (var member = 1; member <= 3; member++)
-                text.Append($"  - series: '{Labelled(sample, $"instance=\"m{member}\",job=\"kvstore\"").Replace("'", "''", StringComparison.Ordinal)}'\n    values: '{values}'\n");
+            text.Append($"  - series: '{Labelled(sample, "instance=\"m1\",job=\"kvstore\"").Replace("'", "''", StringComparison.Ordinal)}'\n    values: '{values}'\n");
         }
 
         text.Append("  promql_expr_test:\n");
         for (var i = 0; i < steps.Length; i++)
         {
             text.Append($"  - expr: 'count by (alertname) (ALERTS{{alertstate=\"firing\"}})'\n    eval_time: {(i + 1) * StepMinutes - 1}m\n");
-            if (steps[i].Alert is { } alert)
-                text.Append($"    exp_samples: [{{labels: '{{alertname=\"{alert}\"}}', value: 3}}]\n");
+            var samples = steps[i].Alerts.Select(alert => $"{{labels: '{{alertname=\"{alert}\"}}', value: 1}}");
+            text.Append($"    exp_samples: [{string.Join(", ", samples)}]\n");
         }
 
         return text.ToString();
     }
 
     /// <summary>Others would only take time: those that no rule asks for, and the many kinds of calls that nobody made.</summary>
-    private static bool MattersTo((MetricsPage Page, string? Alert)[] steps, string sample) =>
+    private static bool MattersTo((MetricsPage Page, string[] Alerts)[] steps, string sample) =>
         Rules.Contains(sample.Split('{')[0], StringComparison.Ordinal)
         && (!sample.StartsWith("grpc_", StringComparison.Ordinal) || steps.Any(step => step.Page[sample] > 0));
 
