@@ -77,6 +77,9 @@ public sealed class LeaderServiceTests : ApplicationFixture
         using var service = await StartAsync("only");
         (await NextTermAsync()).Work.SetResult();
         (await NextTermAsync()).Work.SetException(new GrpcException(StatusCode.Unavailable, "no leader"));
+        await Client.Kv.CompactAsync((await Client.Kv.PutAsync("key", "value")).Revision);
+        var compacted = await Awaiting(() => UntilWrittenAsync("key", 1)).Should().ThrowAsync<CompactedException>();
+        (await NextTermAsync()).Work.SetException(compacted.Which);
         (await NextTermAsync()).Work.SetException(new FormatException());
         await Awaiting(() => service.ExecuteTask!.WaitAsync(Patience)).Should().ThrowAsync<FormatException>();
         (await Client.LeaderAsync("jobs")).Should().BeNull();

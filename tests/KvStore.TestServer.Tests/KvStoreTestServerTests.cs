@@ -158,7 +158,7 @@ public sealed class KvStoreTestServerTests : ServerFixture
     [Fact]
     public async Task Http_GatewayHealthAndMetrics_AreServed()
     {
-        using var http = new HttpClient { BaseAddress = new Uri(Server.Endpoint) };
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(Server.Endpoint) };
         (await http.PostAsync("/v3/kv/put", new StringContent("""{"key":"YQ==","value":"Yg=="}"""))).EnsureSuccessStatusCode();
         (await ValueAsync("a")).Should().Be("b");
         (await http.GetStringAsync("/health")).Should().Contain("\"health\":\"true\"");

@@ -10,7 +10,7 @@ namespace KvStore.Client.Extensions;
 /// </summary>
 public abstract class LeaderService : BackgroundService
 {
-    /// <summary>The pause before a new campaign. It doubles while campaigns fail, so that a lasting error does not flood the log.</summary>
+    /// <summary>The pause before a new campaign. It doubles while campaigns or the work fail, so that a lasting error does not flood the log.</summary>
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(4);
@@ -40,7 +40,7 @@ public abstract class LeaderService : BackgroundService
 
     /// <summary>Does the leader's work. It is called each time this instance is elected, and never twice at once.</summary>
     /// <remarks>
-    /// When the method returns or throws a <see cref="GrpcException"/>, the service resigns and campaigns again. After an error of the
+    /// When the method returns or throws an exception of the client, the service resigns and campaigns again. After an error of the
     /// application's own, it resigns and fails as any <see cref="BackgroundService"/> does.
     /// </remarks>
     /// <param name="leadership">Make <see cref="ILeadership.IsHeld"/> a condition of each write, because a paused process notices a loss too late.</param>
@@ -57,7 +57,7 @@ public abstract class LeaderService : BackgroundService
                 await CampaignAndLeadAsync(stoppingToken).ConfigureAwait(false);
                 _logger.LogInformation("No longer the leader of {Election}", _election);
             }
-            catch (Exception failed) when (failed is GrpcException or PlaceLostException)
+            catch (Exception failed) when (failed is GrpcException or PlaceLostException or CompactedException)
             {
                 stoppingToken.ThrowIfCancellationRequested();
                 _logger.LogWarning(failed, "Left the election {Election} after an error; campaigning again", _election);
@@ -75,7 +75,7 @@ public abstract class LeaderService : BackgroundService
         await using var closing = session.ConfigureAwait(false);
         var leadership = await session.CampaignAsync(_election, Identity, stopping).ConfigureAwait(false);
         _logger.LogInformation("Became the leader of {Election}", _election);
-        _pause = PauseMin;
+        var elected = _client.Options.Time.GetTimestamp();
         using var term = CancellationTokenSource.CreateLinkedTokenSource(stopping, leadership.Lost);
         var guard = CancelWhenDeletedAsync(leadership, term);
         try
@@ -89,8 +89,14 @@ public abstract class LeaderService : BackgroundService
         finally
         {
             await term.CancelAsync().ConfigureAwait(false);
-            await guard.ConfigureAwait(false);
+            // An error of the guard must not replace one of the work.
+            await guard.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_client.Options.Time.GetElapsedTime(elected) > PauseMax)
+                _pause = PauseMin;
         }
+
+        await guard.ConfigureAwait(false);
+        _pause = PauseMin;
     }
 
     /// <summary>
@@ -101,11 +107,8 @@ public abstract class LeaderService : BackgroundService
     {
         try
         {
-            while (await _client.Kv.GetRangeAsync(leadership.Key, cancellationToken: term.Token).ConfigureAwait(false) is { Entries: [var key] } read
-                && key.CreateRevision == leadership.Fence)
-            {
-                await UntilChangedAsync(leadership.Key, new WatchOptions { From = read.Revision.Next }, term.Token).ConfigureAwait(false);
-            }
+            while (await TryAwaitChangeAsync(leadership, term.Token).ConfigureAwait(false))
+                term.Token.ThrowIfCancellationRequested();
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException && term.IsCancellationRequested)
         {
@@ -117,15 +120,27 @@ public abstract class LeaderService : BackgroundService
         }
     }
 
-    private async Task UntilChangedAsync(KvBytes key, WatchOptions options, CancellationToken cancellationToken)
+    /// <summary>Waits until the leader's key may have changed. False if it is already gone.</summary>
+    private async Task<bool> TryAwaitChangeAsync(ILeadership leadership, CancellationToken cancellationToken)
     {
         try
         {
-            await _client.Watch.WatchAsync(key, options, cancellationToken).AnyAsync(static batch => !batch.IsProgress, cancellationToken).ConfigureAwait(false);
+            var read = await _client.Kv.GetRangeAsync(leadership.Key, cancellationToken: cancellationToken).ConfigureAwait(false);
+            if (read.Entries is not [var key] || key.CreateRevision != leadership.Fence)
+                return false;
+            await _client.Watch.WatchAsync(leadership.Key, new WatchOptions { From = read.Revision.Next }, cancellationToken)
+                .AnyAsync(static batch => !batch.IsProgress, cancellationToken).ConfigureAwait(false);
         }
         catch (CompactedException)
         {
             // The next read finds the missed changes.
         }
+        catch (GrpcException away) when (away.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled or StatusCode.Internal)
+        {
+            // In an outage, the session decides when the leadership ends.
+            await Task.Delay(PauseMin, _client.Options.Time, cancellationToken).ConfigureAwait(false);
+        }
+
+        return true;
     }
 }
