@@ -20,6 +20,9 @@ internal sealed partial class LocalMachine : IDisposable
         // The defaults of 2 and 5 s are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
+        // Loading the system's CAs, which these tests do not use, would double their processor time.
+        ["SSL_CERT_FILE"] = "/dev/null",
+        ["SSL_CERT_DIR"] = "/nonexistent",
     };
 
     private ServerProcess? _member;

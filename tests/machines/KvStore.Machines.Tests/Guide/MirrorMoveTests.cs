@@ -11,7 +11,7 @@ public sealed class MirrorMoveTests(Releases releases)
         await EtcdServer.AddToAsync(room);
         var writers = new Writers(room);
         await writers.StartAsync("at_etcd");
-        (await room.FailAsync("mirror --no-such-flag; catch_up at_etcd kvctl")).Should().Contain("unknown flag", "nobody should wait for a mirror that has ended");
+        (await room.FailAsync("mirror at_etcd --no-such-flag; catch_up at_etcd kvctl")).Should().Contain("no mirror runs");
         await room.RunBlockAsync("mirror-start");
         // The mirror outlasts a restart of the member that it writes to.
         await room.ShellAsync("start 1");
@@ -22,6 +22,7 @@ public sealed class MirrorMoveTests(Releases releases)
         (await room.RunBlockAsync("mirror-switch")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
         await writers.ExpectAllOnEveryMemberAsync();
         (await room.ShellAsync("kvctl get lock")).Should().BeEmpty();
+        (await room.FailBlockAsync("mirror-switch")).Should().Contain("no mirror runs in this direction");
 
         await writers.StartAsync();
         await room.ShellAsync("kvctl del old/ --prefix");

@@ -35,6 +35,7 @@ public sealed class StorageTests(Releases releases)
         await room.UntilAsync("kvctl alarm list | grep CORRUPT");
         (await room.FailAsync("kvctl put k v")).Should().Contain("etcdserver: corrupt cluster");
         (await room.RunBlockAsync("corrupt")).Should().Contain("member3 differs");
+        (await room.FailBlockAsync("clear-machine", "OLD=1")).Should().Contain("machine 1 is still a member");
         await room.RunBlockAsync("clear-machine", "OLD=3");
         await room.RunBlockAsync("add-members", "NEW=3");
         await room.RunBlockAsync("health");
@@ -60,7 +61,7 @@ public sealed class StorageTests(Releases releases)
 
     private static async Task FullDiskAsync(MachineRoom room)
     {
-        await room[2].ShellAsync("cd /var/lib/kvstore; fallocate -l $(df -B1 --output=avail . | sed 1d) ballast");
+        (await room[2].AttemptAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast")).Errors.Should().Contain("No space left on device");
         // The member notices it when it has used up the space that it has reserved for its log.
         await room.UntilAsync("""
             kvctl --endpoints $(client_url 1) bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s

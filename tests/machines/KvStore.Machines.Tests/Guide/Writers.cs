@@ -14,7 +14,7 @@ internal sealed class Writers(MachineRoom room)
           key=load/$(wc -l < acknowledged) SECONDS=0
           until "$1" put "$key" "$key"; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.2; done
           echo "$key" >> acknowledged
-          sleep 0.4
+          sleep 0.8
         done
         kill -0 $! && rm stop-writing
         """;
@@ -41,5 +41,5 @@ internal sealed class Writers(MachineRoom room)
 
     private static string Comparison(string client) => $"{client} get load/ --prefix --print-value-only | diff - <(sort acknowledged)";
 
-    private Task UntilMoreAsync() => room.UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 3))} ]");
+    private Task UntilMoreAsync() => room.UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 2))} ]");
 }
