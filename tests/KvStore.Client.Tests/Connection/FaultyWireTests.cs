@@ -21,6 +21,7 @@ public sealed class FaultyWireTests(Members members)
             wire.StealNext();
             var lost = (await Awaiting(() => client.Kv.PutAsync("counted", "again")).Should().ThrowExactlyAsync<GrpcException>()).Which;
             (lost.Code, lost.NeverSent, wire.Stolen).Should().Be((StatusCode.Unavailable, false, i));
+            lost.Message.Should().Be($"{lost.Status.Message} (at {client.Options.Endpoints[0]})");
             var entry = await client.Kv.GetAsync("counted");
             (entry!.Version, entry.ModRevision.Value).Should().Be((i + 1, before.Value + i));
         }

@@ -84,7 +84,8 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
         using var client = new KvClient(new KvClientOptions { Endpoints = ["https://" + secured[Members.Ours]], Tls = tls, FailsFast = false, LoggerFactory = log });
         var reading = client.Kv.GetAsync("key");
         await log.UntilAsync("late.crt");
-        File.Copy(secured.Accepted.CaFile!, tls.CaFile);
+        File.Copy(secured.Accepted.CaFile!, secured.File("late.new"));
+        File.Move(secured.File("late.new"), tls.CaFile);
         (await reading).Should().BeNull();
     }
 

@@ -47,6 +47,21 @@ public sealed class OutageTests
     }
 
     [Fact]
+    public void RefusedCertificate_AfterTheOptionsHaveWorked_IsAnOutage()
+    {
+        var endpoint = EndpointName.Parse("https://member.invalid");
+        var options = new KvClientOptions { Endpoints = [endpoint.Text] };
+        var reachability = new Reachability(options, new Telemetry(options));
+        var refused = new ConnectionFailure(endpoint.Text, ConnectionCause.ServerCertificate, "expired");
+        reachability.OnDialed(endpoint, refused);
+        Invoking(() => reachability.ThrowIfMisconfigured(last: null)).Should().Throw<KvConfigurationException>();
+
+        reachability.OnDialed(endpoint, failure: null);
+        reachability.OnDialed(endpoint, refused);
+        Invoking(() => reachability.ThrowIfMisconfigured(last: null)).Should().NotThrow();
+    }
+
+    [Fact]
     public async Task Read_WithoutALeader_IsTriedWithABackOff_AndKeepsTheServersText()
     {
         await using var member = await ScriptedMember.StartAsync(service => service.Unary(

@@ -6,6 +6,22 @@ public sealed class WatchTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;
 
+    [Fact]
+    public async Task WatchAsync_EndsWithItsTokenOrACompaction()
+    {
+        using var scratch = new Scratch(members, Members.Ours);
+        var from = new WatchOptions { From = (await scratch.Client.Kv.PutAsync("key", "1")).Revision };
+        using var ending = new CancellationTokenSource(Limits.Patience);
+        await using var batches = scratch.Client.Watch.WatchAsync("key", from, ending.Token).GetAsyncEnumerator();
+        (await batches.MoveNextAsync(), batches.Current.Revision).Should().Be((true, from.From));
+        var waiting = batches.MoveNextAsync().AsTask();
+        await ending.CancelAsync();
+        await Awaiting(() => waiting.WaitAsync(Limits.Patience)).Should().ThrowAsync<OperationCanceledException>();
+
+        await scratch.Client.Kv.CompactAsync((await scratch.Client.Kv.PutAsync("key", "2")).Revision);
+        await Awaiting(() => scratch.Client.Watch.WatchAsync("key", from, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
+    }
+
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Watch_Started_MissesNothingThatFollows(string which)

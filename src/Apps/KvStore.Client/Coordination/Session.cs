@@ -162,7 +162,10 @@ public sealed class Session : IKvSession
             var sendingAt = time.GetTimestamp();
             if (await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3))).ConfigureAwait(false) is not { } renewed)
             {
-                // Try again soon. Two thirds of the time are left for further attempts.
+                // Try again soon. The attempt took time, and the pause must not outlast the lease.
+                left = timeToLive - time.GetElapsedTime(sentAt);
+                if (left <= TimeSpan.Zero && !_closing.IsCancellationRequested)
+                    return SessionEnd.NotRenewed;
                 wait = TimeSpan.FromTicks(Math.Min(left.Ticks, _client.Options.ResumePause.Ticks));
                 continue;
             }

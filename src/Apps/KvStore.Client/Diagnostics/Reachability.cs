@@ -61,7 +61,7 @@ internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
         {
             NeverSent = failure.NeverSent && before is null or { NeverSent: true },
             IsOfLogIn = failure.IsOfLogIn && before is null,
-            Endpoint = failure.Endpoint,
+            Endpoint = failure.Endpoint ?? before?.Endpoint,
             Detail = isLate ? Describe(failure) : $"at {failure.Endpoint ?? string.Join(" or ", options.Endpoints)}",
         };
     }

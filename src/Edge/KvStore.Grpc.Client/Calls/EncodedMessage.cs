@@ -6,11 +6,15 @@ namespace KvStore.Grpc.Client;
 
 /// <summary>
 /// An encoded message to send, or one that has arrived. A received message is in shared memory, which is released when the message is
-/// disposed.
+/// disposed. Dispose it only once, because the object is used for the next message.
 /// </summary>
-internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes, byte[]? rented = null) : IDisposable
+internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
 {
+    [ThreadStatic]
+    private static EncodedMessage? _spare;
+
     private IMessage? _typed;
+    private byte[]? _rented;
 
     /// <summary>A request that is encoded only when it is sent, directly into the package's buffer.</summary>
     public EncodedMessage(IMessage typed)
@@ -45,10 +49,10 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes, byte[]? rented 
 
     public void Dispose()
     {
-        Bytes = default;
-        if (rented is not null)
-            ArrayPool<byte>.Shared.Return(rented);
-        rented = null;
+        if (_rented is null)
+            return;
+        ArrayPool<byte>.Shared.Return(_rented);
+        (Bytes, _rented, _spare) = (default, null, this);
     }
 
     private static EncodedMessage Read(DeserializationContext context, int receiveBytesMax)
@@ -58,6 +62,8 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes, byte[]? rented 
             throw new GrpcException(GrpcTexts.TooLarge(length, receiveBytesMax));
         var rented = ArrayPool<byte>.Shared.Rent(length);
         context.PayloadAsReadOnlySequence().CopyTo(rented);
-        return new EncodedMessage(rented.AsMemory(0, length), rented);
+        var message = _spare ?? new EncodedMessage(ReadOnlyMemory<byte>.Empty);
+        (message.Bytes, message._rented, _spare) = (rented.AsMemory(0, length), rented, null);
+        return message;
     }
 }
