@@ -1,0 +1,41 @@
+using System.Reflection;
+using PublicApiGenerator;
+
+namespace KvStore.Architecture.Tests;
+
+/// <summary>
+/// The public API of each package is in a file, so that a review sees every change. A removed or changed line breaks programs of users.
+/// KVSTORE_REWRITE=1 writes the files again.
+/// </summary>
+public sealed class PublicApiTests
+{
+    private static readonly string Folder = Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/PublicApi");
+
+    public static TheoryData<string> Packages => [.. PackedProjects()];
+
+    [Theory]
+    [MemberData(nameof(Packages))]
+    public void PublicApi_IsThatOfItsFile(string project)
+    {
+        // By default, the generator leaves out Microsoft's namespaces, where the extension methods are.
+        var options = new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [], TreatRecordsAsClasses = false };
+        var api = Assembly.LoadFrom(Assemblies.PathOf(project)).GeneratePublicApi(options).Split('\n');
+        var path = Path.Combine(Folder, $"KvStore.{project}.txt");
+        if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
+            File.WriteAllLines(path, api);
+        var listed = File.ReadAllLines(path);
+        listed.Except(api).Should().BeEmpty("programs of users need these members");
+        api.Except(listed).Should().BeEmpty("KVSTORE_REWRITE=1 adds new members to the file");
+        api.Should().Equal(listed);
+    }
+
+    [Fact]
+    public void EveryFile_HasItsPackage() =>
+        Directory.GetFiles(Folder).Select(Path.GetFileName).Should().BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
+
+    // The messages in Protocol are generated, and ProtocolTests compares their source with wire-contract.txt.
+    private static IEnumerable<string> PackedProjects() =>
+        from project in ReferenceGraph.Load().ProjectFiles
+        where project.Key != "Protocol" && File.ReadAllText(project.Value).Contains("<IsPackable>true", StringComparison.Ordinal)
+        select project.Key;
+}
