@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The code that documents show is code of the examples, which are compiled and run.</summary>
+/// <summary>The code that documents show is compiled and run: it is code of the examples, or a program of <see cref="PageProgramTests"/>.</summary>
 public sealed class ShownCodeTests
 {
     private static readonly string[] _documents =
@@ -12,7 +12,8 @@ public sealed class ShownCodeTests
     public void EveryShownLine_IsInAnExample_InOrder()
     {
         var examples = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "tests/KvStore.Client.Tests/Examples"), "*.cs")
-            .Select(file => "\n" + string.Join('\n', Lines(File.ReadLines(file))) + "\n").ToArray();
+            .Select(File.ReadAllText).Concat(ClientPage.Programs.Select(static program => program.Code))
+            .Select(code => "\n" + string.Join('\n', Lines(code.Split('\n'))) + "\n").ToArray();
         var shown = _documents.SelectMany(document => Blocks(document).Select(block => (Document: document, Block: block))).ToArray();
         shown.Length.Should().BeGreaterThan(10);
         var unknown = from each in shown
