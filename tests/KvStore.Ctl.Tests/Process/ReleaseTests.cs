@@ -26,7 +26,7 @@ public sealed class ReleaseTests(OneMember member)
     [InlineData("table", " ", " ")]
     public async Task EndpointStatus_InAScript_ShowsTheReleaseOnlyWithTheFlag(string format, string before, string after)
     {
-        string[] words = ["--endpoints", member.Endpoint, "endpoint", "status", "-w", format];
+        string[] words = ["--endpoints", member.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", "endpoint", "status", "-w", format];
         var (plain, asked) = (new CtlRun(), new CtlRun());
         (await plain.RunAsync(words), await asked.RunAsync([.. words, "--release"])).Should().Be((0, 0));
         plain.Output.Should().NotContain(Release).And.NotContainEquivalentOf("release");
@@ -36,7 +36,7 @@ public sealed class ReleaseTests(OneMember member)
     [Fact]
     public async Task EndpointStatus_AsATableOnATerminal_ShowsTheRelease()
     {
-        var shown = await ChildProcess.RunAsync("script", ["-qefc", $"{Checkout.Ctl} --endpoints {member.Endpoint} endpoint status -w table", "/dev/null"]);
+        var shown = await ChildProcess.RunAsync("script", ["-qefc", $"{Checkout.Ctl} --endpoints {member.Endpoint} --command-timeout=1m --dial-timeout=1m endpoint status -w table", "/dev/null"]);
         shown.Output.Should().ContainAll(" RELEASE ", $" {Release} ");
     }
 

@@ -18,7 +18,7 @@ public sealed class ClusterLogTests
         var url = $"http://127.0.0.1:{second.PeerPort}";
         first.Start();
         await first.UntilReadyAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [first.Endpoint], User = "root", Password = "secret" });
+        using var client = new KvClient(new KvClientOptions { Endpoints = [first.Endpoint], User = "root", Password = "secret", ConnectTimeout = TimeSpan.FromMinutes(1) });
         var id = (await client.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { url }, IsLearner = true })).Member.ID;
         await first.UntilLoggedAsync($"\"added-peer-id\":\"{id:x}\"");
         (await LineAsync(first, "added member", url)).Should().ContainAll($"\"added-peer-peer-urls\":[\"{url}\"]", "\"added-peer-is-learner\":true");
@@ -31,7 +31,7 @@ public sealed class ClusterLogTests
         await client.Auth.DisableAsync(new AuthDisableRequest());
         await AlarmAsync(first, "ACTIVATE", id);
         await AlarmAsync(first, "DEACTIVATE", id);
-        await PromoteAsync(client, id);
+        await RepeatAsync(() => client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }));
         foreach (var member in new[] { first, second })
         {
             (await LineAsync(member, "promote member")).Should().ContainAll("\"name\":\"m2\"", url);
@@ -41,14 +41,14 @@ public sealed class ClusterLogTests
             member.Process.Errors.Should().MatchRegex("(?s)\"enabled authentication\".*\"disabled authentication\"");
         }
 
-        await AlarmAsync(first, "ACTIVATE", id);
+        await RepeatAsync(() => AlarmAsync(first, "ACTIVATE", id));
         await second.KillAsync();
         await first.UntilLoggedAsync($"\"missing\":[\"m2={url}\"]");
         first.Process.Errors.Should().Contain("no quorum: this member cannot reach a majority");
         second.Start();
         await second.UntilReadyAsync();
         await second.UntilLoggedAsync("alarm raised");
-        await client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id });
+        await RepeatAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }));
         (await LineAsync(first, "removed member")).Should().ContainAll("\"name\":\"m2\"", $"\"removed-remote-peer-urls\":[\"{url}\"]");
     }
 
@@ -68,20 +68,26 @@ public sealed class ClusterLogTests
         answer.EnsureSuccessStatusCode();
     }
 
-    private static async Task PromoteAsync(KvClient client, ulong id)
+    /// <summary>A learner may not have caught up yet, and two voters on a busy machine may lose their leader for a moment.</summary>
+    private static async Task RepeatAsync(Func<Task> change)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (await poll.WaitForNextTickAsync(limit.Token))
+        while (true)
         {
             try
             {
-                await client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id });
+                await change();
                 return;
             }
-            catch (GrpcException early) when (early.Message.Contains("in sync with leader", StringComparison.Ordinal))
+            catch (GrpcException done) when (done.Status.Message is "etcdserver: member not found" or "etcdserver: can only promote a learner member")
             {
-                // The learner has not caught up yet.
+                // An earlier attempt was applied, but not answered.
+                return;
+            }
+            catch (Exception failed) when (failed is GrpcException or HttpRequestException && !limit.IsCancellationRequested)
+            {
+                await poll.WaitForNextTickAsync();
             }
         }
     }

@@ -65,7 +65,7 @@ internal sealed class ClusterLog(ILogger logger)
     private static string HintOf(Alarm alarm) => alarm.Kind switch
     {
         AlarmKind.NoSpace => "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
-        AlarmKind.Corrupt => "the named member has different data, so the cluster refuses writes; replace that member, then run `kvctl alarm disarm`",
+        AlarmKind.Corrupt => "the named member has different data, so the cluster refuses requests; remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory",
         _ => "run `kvctl alarm disarm`",
     };
 }
