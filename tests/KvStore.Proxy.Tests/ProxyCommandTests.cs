@@ -61,7 +61,7 @@ public sealed class ProxyCommandTests(Members members)
     public async Task Stop_WithAnOpenPut_GivesItItsAnswerOrAStatus(bool memberAnswers)
     {
         using var member = new TcpClient();
-        await member.ConnectAsync(IPEndPoint.Parse(await members.EndpointAsync(Ours)));
+        var address = IPEndPoint.Parse(await members.EndpointAsync(Ours));
         using var held = new TcpListener(IPAddress.Loopback, 0);
         held.Start();
         await using var proxy = await RunningProxy.GrpcAsync(held.LocalEndpoint.ToString()!, options => options with { StopTime = memberAnswers ? Patience : TimeSpan.Zero });
@@ -72,6 +72,7 @@ public sealed class ProxyCommandTests(Members members)
 
         var stopping = proxy.StopAsync();
         (await StatusOfAsync(watches.NextAsync())).Should().Be(_stopped);
+        await member.ConnectAsync(address);
         if (memberAnswers)
             _ = Task.WhenAll(connection.GetStream().CopyToAsync(member.GetStream()), member.GetStream().CopyToAsync(connection.GetStream()));
 

@@ -15,6 +15,7 @@ public sealed class ProxyFailoverTests
         await Task.WhenAll(cluster.Select(member => UntilAsync(member.IsHealthyAsync)));
         await using var proxy = await RunningProxy.GrpcAsync(first.Endpoint, options => options with { LeaderSearchTime = TimeSpan.Zero }, "--endpoints-auto-sync-interval=1s");
         using TestWatches one = proxy.Client.Watches(), two = proxy.Client.Watches();
+        // Keeps the shared stream to the first member open.
         using var keepAlives = proxy.Client.KeepAlives();
         await one.CreateAsync("key");
         await two.CreateAsync("key");
@@ -23,7 +24,7 @@ public sealed class ProxyFailoverTests
             await StatusOfAsync(proxy.Client.CallAsync(Paths.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 }));
             await proxy.Client.PutAsync("key", lease: 7);
         });
-        await keepAlives.RenewAsync(7);
+        await UntilRenewedAsync(proxy, 600);
         var answering = new HashSet<ulong>();
         await UntilAsync(async () =>
             answering.Add((await proxy.Client.CallAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Header.MemberId) && answering.Count == 3);
@@ -36,9 +37,46 @@ public sealed class ProxyFailoverTests
 
         foreach (var stream in new[] { one, two })
             (await stream.ReadUpToAsync(last)).Should().StartWith(Enumerable.Range(2, (int)last - 1).Select(revision => (long)revision));
-        (await keepAlives.RenewAsync(7)).Should().Be(600);
+        await UntilRenewedAsync(proxy, 600);
         await LoseQuorumAsync(proxy, second);
         await writing;
+    }
+
+    /// <summary>Two clusters of one play two members. The TTL of lease 7 shows which one answers.</summary>
+    [Fact]
+    public async Task KeepAlives_AtAMemberThatHangs_MoveToAnother()
+    {
+        using var folder = new TestFolder();
+        using ServerProcess first = await Members.StartAsync(Ours, folder.Combine("first")), second = await Members.StartAsync(Ours, folder.Combine("second"));
+        foreach (var (member, ttl) in new[] { (first, 600), (second, 700) })
+        {
+            using var direct = new TestClient(member.Endpoint);
+            await direct.CallAsync(Paths.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = ttl });
+        }
+
+        var limit = TimeSpan.FromMilliseconds(500);
+        await using var proxy = await RunningProxy.GrpcAsync($"{first.Endpoint},{second.Endpoint}", options => options with { RenewalTimeMax = limit, AnswerTimeMax = limit });
+        using var idle = proxy.Client.KeepAlives();
+        await proxy.UntilMetricAsync("kvstore_proxy_keep_alive_streams", 1);
+        var isAtFirst = await UntilRenewedAsync(proxy, 600, 700) == 600;
+
+        (isAtFirst ? first : second).Process.Signal(ChildProcess.SignalStop);
+
+        await UntilRenewedAsync(proxy, isAtFirst ? 700 : 600);
+    }
+
+    /// <summary>As real clients do, tries again on a new stream: a busy machine may cause an election.</summary>
+    private static async Task<long> UntilRenewedAsync(RunningProxy proxy, params long[] expected)
+    {
+        var ttl = 0L;
+        await UntilAsync(async () =>
+        {
+            using var stream = proxy.Client.KeepAlives();
+            var renewal = stream.RenewAsync(7);
+            ttl = (await StatusOfAsync(renewal)).IsOK ? await renewal : 0;
+            return expected.Contains(ttl);
+        });
+        return ttl;
     }
 
     private static async Task LoseQuorumAsync(RunningProxy proxy, ServerProcess victim)

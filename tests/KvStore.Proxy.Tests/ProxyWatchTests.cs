@@ -115,9 +115,8 @@ public sealed class ProxyWatchTests(Members members)
         using (var slow = proxy.Client.Watches())
         {
             await slow.CreateAsync("unread");
-            for (var i = 0; i < 3; i++)
-                await proxy.Client.PutAsync("unread", new string('v', 1_400_000));
-            await proxy.UntilMetricAsync("kvstore_proxy_watchers_paused", 1);
+            await proxy.Client.PutAsync("unread", new string('v', 1_400_000));
+            await UntilPausedAsync(proxy, () => proxy.Client.PutAsync("unread"));
             for (var i = 0; i < 50; i++)
                 await slow.SendAsync(new WatchRequest { CreateRequest = new() { Key = Bytes($"more{i}") } });
             (await proxy.MetricAsync("kvstore_proxy_watchers")).Should().Be(1);
@@ -153,4 +152,22 @@ public sealed class ProxyWatchTests(Members members)
 
         (await StatusOfAsync(stream.NextAsync())).Code.Should().Be(StatusCode.ResourceExhausted);
     }
+
+    [Fact]
+    public async Task Watch_WithoutAnyMember_IsLogged()
+    {
+        await using var proxy = await RunningProxy.GrpcAsync(FreeAddress());
+        using var stream = proxy.Client.Watches();
+
+        await stream.SendAsync(new WatchRequest { CreateRequest = new() });
+
+        await UntilAsync(() => Task.FromResult(proxy.Log.Contains("cannot create a watch at a member")));
+    }
+
+    /// <summary>A watcher pauses only when a further response comes for it.</summary>
+    private static Task UntilPausedAsync(RunningProxy proxy, Func<Task> write) => UntilAsync(async () =>
+    {
+        await write();
+        return await proxy.MetricAsync("kvstore_proxy_watchers_paused") == 1;
+    });
 }

@@ -38,7 +38,7 @@ public sealed class GrpcProxy : IAsyncDisposable
         _upstream = new Upstream(options);
         _forwarder = new CallForwarder(_upstream, keys, cache, options);
         _watches = new WatchStreams(hub, new FeedReader(_upstream, hub, keys, options), keys, options);
-        _keepAlives = new KeepAlives(_upstream);
+        _keepAlives = new KeepAlives(_upstream, options);
         _registration = new Registration(_upstream, keys, options);
         Monitoring = new ProxyMonitoring(_upstream, hub, cache, _keepAlives, options);
 

@@ -60,6 +60,9 @@ public sealed record GrpcProxyOptions
     /// <summary>How long a member may take for a call that the proxy can repeat elsewhere. etcd's own limit for a request.</summary>
     public TimeSpan AnswerTimeMax { get; init; } = TimeSpan.FromSeconds(7);
 
+    /// <summary>After this time a renewal goes to another member. Short, because the leases of many clients wait behind it.</summary>
+    public TimeSpan RenewalTimeMax { get; init; } = TimeSpan.FromSeconds(2);
+
     /// <summary>How long open calls may go on when the proxy stops. Shorter than the listener's patience, so that each call gets a status.</summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -1,7 +1,9 @@
 using System.Security.Cryptography;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
+using KvStore.Protocol;
 using KvStore.Proxy;
 using Microsoft.AspNetCore.Builder;
 using Serilog;
@@ -14,6 +16,8 @@ internal sealed class GrpcProxyCommand : IProxyCommand
 {
     /// <summary>As in etcd's proxy. So a request a little above --max-send-bytes gets the error that names that limit.</summary>
     private const int ReceiveBytesMin = 4 * 1024 * 1024;
+
+    private static readonly TimeSpan _stopPoll = TimeSpan.FromMilliseconds(100);
 
     private readonly ProxyCommandLine _line;
     private readonly ProxyAddresses _addresses;
@@ -56,12 +60,13 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
         var proxy = new GrpcProxy(options);
         var pages = new ProxyPages(proxy);
+        var calls = new GrpcMiddleware(proxy.Table, CallRules(proxy, options, logger));
         var open = new List<WebApplication>();
         try
         {
             open.Add(await Listeners.StartAsync(
                 sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
-                pipeline => pipeline.UseGrpc(proxy.Table, CallRules(proxy, options, logger)).Run(pages.AnswerAsync), descriptors.Clients).ConfigureAwait(false));
+                pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync), descriptors.Clients).ConfigureAwait(false));
             if (Hosting.ListenMetrics.Count > 0)
             {
                 open.Add(await Listeners.StartAsync(
@@ -76,11 +81,27 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
         finally
         {
-            proxy.Stop();
-            await Task.WhenAll(open.Select(static listener => listener.StopAsync(CancellationToken.None))).ConfigureAwait(false);
+            using var late = new CancellationTokenSource(Listeners.SnapshotTime);
+            await EndCallsAsync(proxy, calls, late.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(open.Select(listener => listener.StopAsync(late.Token))).ConfigureAwait(false);
             foreach (var listener in open)
                 await listener.DisposeAsync().ConfigureAwait(false);
             await proxy.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// A stopping listener closes a connection in the moment that its last call ends, and the client may then miss the call's status.
+    /// So the calls end first, at least one pause before the listeners stop.
+    /// </summary>
+    private static async Task EndCallsAsync(GrpcProxy proxy, GrpcMiddleware calls, CancellationToken late)
+    {
+        var hadCalls = calls.CallsInFlight > 0;
+        proxy.Stop();
+        while (hadCalls)
+        {
+            hadCalls = calls.CallsInFlight > 0;
+            await Task.Delay(_stopPoll, late).ConfigureAwait(false);
         }
     }
 
@@ -96,6 +117,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     {
         ReceiveBytesMax = Math.Max(options.Channel.SendBytesMax, ReceiveBytesMin),
         Stopping = proxy.Stopping,
+        Admit = _ => proxy.Stopping.IsCancellationRequested ? new GrpcStatus(StatusCode.Unavailable, EtcdErrors.Stopped.Text) : GrpcStatus.OK,
         OnFinished = _line.Get(LogCalls)
             ? (call, status) => logger.Info("finished call", ("method", call.Method.Path), ("remote-addr", call.RemoteEndPoint?.ToString()), ("code", status.Code.ToString()), ("took", call.Elapsed))
             : null,

@@ -86,7 +86,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
     private async Task<bool> RenewAsync(CancellationToken stopping)
     {
         using var call = upstream.Open(Paths.LeaseKeepAlive, default);
-        return (await call.ExchangeAsync([new LeaseKeepAliveRequest { ID = _lease }], LeaseKeepAliveResponse.Parser, stopping).ConfigureAwait(false)).TTL > 0;
+        return (await call.ExchangeAsync([new LeaseKeepAliveRequest { ID = _lease }], LeaseKeepAliveResponse.Parser, options.AnswerTimeMax, stopping).ConfigureAwait(false)).TTL > 0;
     }
 
     private ByteString KeyOf(string address) => keys.Enter(ByteString.CopyFromUtf8($"{options.ResolverPrefix}/{address}"));

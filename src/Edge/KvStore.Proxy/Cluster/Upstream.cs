@@ -122,10 +122,10 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
         await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false) ? answers.ParseFrom(stream.Current.Span) : throw Failures.NoAnswer();
 
     /// <summary>Sends any number of requests and reads one answer, which must come in time.</summary>
-    public async Task<T> ExchangeAsync<T>(IEnumerable<IMessage> requests, MessageParser<T> answers, CancellationToken cancellationToken)
+    public async Task<T> ExchangeAsync<T>(IEnumerable<IMessage> requests, MessageParser<T> answers, TimeSpan limit, CancellationToken cancellationToken)
         where T : IMessage<T>
     {
-        using var late = new CancellationTokenSource(options.AnswerTimeMax, options.Time);
+        using var late = new CancellationTokenSource(limit, options.Time);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
         try
         {

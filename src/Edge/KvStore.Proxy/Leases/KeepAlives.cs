@@ -7,7 +7,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>Serves the keep-alive streams of clients. Equal callers share one <see cref="Renewals"/>, because a member checks the token of a stream.</summary>
-internal sealed class KeepAlives(Upstream upstream)
+internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
 {
     /// <summary>Unanswered renewals of one client, above which the proxy stops reading its requests. Enough to hide the round trips.</summary>
     private const int WaitingMax = 64;
@@ -51,7 +51,7 @@ internal sealed class KeepAlives(Upstream upstream)
     {
         lock (_lock)
         {
-            var (renewals, clients) = _shared.TryGetValue(caller, out var shared) ? shared : (new Renewals(upstream, caller), 0);
+            var (renewals, clients) = _shared.TryGetValue(caller, out var shared) ? shared : (new Renewals(upstream, caller, options), 0);
             _shared[caller] = (renewals, clients + 1);
             return renewals;
         }

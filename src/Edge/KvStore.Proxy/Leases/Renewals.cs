@@ -16,15 +16,17 @@ internal sealed class Renewals : IAsyncDisposable
 
     private readonly Upstream _upstream;
     private readonly Caller _caller;
+    private readonly GrpcProxyOptions _options;
     private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(BatchMax);
     private readonly CancellationTokenSource _closing = new();
     private readonly Task _running;
     private UpstreamCall? _call;
 
-    public Renewals(Upstream upstream, Caller caller)
+    public Renewals(Upstream upstream, Caller caller, GrpcProxyOptions options)
     {
         _upstream = upstream;
         _caller = caller;
+        _options = options;
         _running = RunAsync();
     }
 
@@ -62,7 +64,8 @@ internal sealed class Renewals : IAsyncDisposable
         {
             try
             {
-                await SendAsync(leases).ConfigureAwait(false);
+                // The last attempt waits longer, because the whole cluster may be slow.
+                await SendAsync(leases, attemptsLeft > 1 && _upstream.Endpoints.Count > 1 ? _options.RenewalTimeMax : _options.AnswerTimeMax).ConfigureAwait(false);
             }
             catch (Exception failure) when (!_closing.IsCancellationRequested)
             {
@@ -80,12 +83,12 @@ internal sealed class Renewals : IAsyncDisposable
         }
     }
 
-    private async Task SendAsync(Queue<IGrouping<long, Request>> leases)
+    private async Task SendAsync(Queue<IGrouping<long, Request>> leases, TimeSpan limit)
     {
         _call ??= _upstream.Open(Paths.LeaseKeepAlive, _caller);
         for (var unsent = leases.Select(static lease => new LeaseKeepAliveRequest { ID = lease.Key }); leases.Count > 0; unsent = [])
         {
-            var answer = await _call.ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, _closing.Token).ConfigureAwait(false);
+            var answer = await _call.ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token).ConfigureAwait(false);
             if (answer.ID != leases.Peek().Key)
                 throw Failures.NoAnswer();
             foreach (var request in leases.Dequeue())

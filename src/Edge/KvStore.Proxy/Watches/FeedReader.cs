@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
@@ -16,6 +17,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private static readonly byte[] _progressRequest = new WatchRequest { ProgressRequest = new() }.ToByteArray();
 
+    private readonly LogThrottle _warnings = new(options.Time);
+
     /// <summary>
     /// Tries the members until one answers, and returns its answer. If it has accepted the watch, <paramref name="begin"/> returns the feed,
     /// which is then read until it has no watchers.
@@ -28,7 +31,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             var call = upstream.Open(Paths.Watch, caller);
             try
             {
-                var answer = await call.ExchangeAsync([request], WatchResponse.Parser, cancellationToken).ConfigureAwait(false);
+                var answer = await call.ExchangeAsync([request], WatchResponse.Parser, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false);
                 if (!answer.Canceled && begin(answer.Header) is { } feed)
                 {
                     _ = RunAsync(feed, call);
@@ -39,6 +42,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             }
             catch (GrpcException failure) when (failure.IsOfMember())
             {
+                if (_warnings.IsToBeTold(out _))
+                    options.OnWarning("cannot create a watch at a member", failure.Status.Message);
                 if (caller.RequiresLeader && options.Time.GetElapsedTime(started) >= options.LeaderSearchTime)
                     throw EtcdErrors.NoLeader.ToException();
             }
