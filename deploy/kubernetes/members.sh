@@ -30,7 +30,8 @@ retry() {
 # ---- members, by the number of their pod --------------------------------------------------------------------------------
 
 url() { echo "https://kvstore-$1.kvstore-peers.$namespace.svc:2380"; }
-is_healthy() { kubectl exec "kvstore-$1" -- kvctl endpoint health >/dev/null 2>&1; }
+# A linearizable read. `endpoint health` would also fail because of the alarm NOSPACE.
+is_healthy() { kubectl exec "kvstore-$1" -- kvctl get health >/dev/null 2>&1; }
 kvctl() { kubectl exec "kvstore-$contact" -- kvctl "$@"; }
 listed() { kvctl member list | awk -F ', ' -v url="$(url "$1")" '$4 == url'; }
 is_voting() { [[ "$(listed "$1")" = *', started, '*', false' ]] && is_healthy "$1"; }
@@ -44,7 +45,7 @@ entries() {
 # Chooses the pod that kvctl runs in, among the first $1.
 find_contact() {
   for ((contact = 0; contact < $1; contact++)); do ! is_healthy $contact || return 0; done
-  die "no member is healthy. If a majority has lost its data, restore a snapshot."
+  die "no member is healthy. Check 'kvctl alarm list' and the logs. Only if a majority has lost its data, restore a snapshot."
 }
 
 # From now on, a pod with an empty volume joins the cluster of $1 members instead of founding one.
@@ -143,6 +144,9 @@ close_volumes() { kubectl delete pods -l app.kubernetes.io/name=kvstore-restore;
 restore() {
   local n now cluster
   [ -f "$1" ] && [ -r "$1" ] || die "cannot read the file '$1'"
+  for ((n = 0; n < size; n++)); do
+    kubectl get "persistentvolumeclaim/data-kvstore-$n" >/dev/null || die "delete the pod kvstore-$n, so that it gets a new volume"
+  done
   now=$(date -u +%Y%m%dT%H%M%SZ) cluster=$(entries 0 "$size") replicas=$(field .spec.replicas)
   trap 'close_volumes; set_replicas "$replicas"; say "the restore failed; the data is unchanged"' EXIT
   set_replicas 0
@@ -169,6 +173,7 @@ restore() {
 namespace=$(field .metadata.namespace)
 further=$(kubectl get configmap kvstore-members --ignore-not-found -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
 size=$((FOUNDERS + ${#further}))
+[ "$(field .spec.replicas)" -le $size ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
 case $1 in
   rejoin) rejoin "$2" ;;
   scale) scale "$2" ;;

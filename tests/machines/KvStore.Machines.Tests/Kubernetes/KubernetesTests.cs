@@ -39,6 +39,9 @@ public sealed class KubernetesTests : IAsyncLifetime
         await RefusedAsync("rejoin kvstore-1", "is healthy");
         await RefusedAsync("rejoin kvstore-3", "is not a member");
         await RefusedAsync("scale 2", "3 to 9");
+        await ShellAsync("kubectl scale statefulset kvstore --replicas 4");
+        await RefusedAsync("scale 5", "scaled by hand");
+        await ShellAsync("kubectl scale statefulset kvstore --replicas 3");
 
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-1 pod/kvstore-1");
         await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-1 2>&1 | grep 'has already been bootstrapped: its data is gone'"));
@@ -57,6 +60,7 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShouldServeAsync(members: 3, "later");
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; " + ShellText.Until("kubectl get pod kvstore-{0,1}"));
         await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
+        (await AttemptAsync(_blocks["backup"])).ExitCode.Should().NotBe(0, "a backup without a majority must not replace the good one");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
 
