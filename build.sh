@@ -27,7 +27,7 @@ usage() {
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
-                                `bench breakdown` shows where the time of a put and of a range goes
+                                `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
 ./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
@@ -341,6 +341,8 @@ package() {
   if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
   need_program jq "to write the image and the bill of materials"
   release=$(version)
+  # A commit during the build must not give the files different versions.
+  local -x KVSTORE_VERSION=$release
   [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $release does not show"
   publish
   [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"

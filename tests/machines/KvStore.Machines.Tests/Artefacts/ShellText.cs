@@ -13,7 +13,8 @@ internal static class ShellText
         $"n=0; until {{ {command}; }} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt 120 ] || {{ {command}; exit 1; }}; sleep 1; done";
 
     /// <summary>Waits for the member, then prints <see cref="PutAndGetOutput"/>.</summary>
-    public static string PutAndGet(string kvctl = "kvctl") => $"{Until(kvctl + " endpoint health")}; {kvctl} put a b; {kvctl} get a";
+    public static string PutAndGet(string kvctl = "kvctl") =>
+        $"export ETCDCTL_DIAL_TIMEOUT=1m ETCDCTL_COMMAND_TIMEOUT=1m; {Until(kvctl + " endpoint health")}; {kvctl} put a b; {kvctl} get a";
 
     /// <summary>The blocks of a page that have a name behind their language, by that name.</summary>
     public static Dictionary<string, string> BlocksOf(string page) =>
