@@ -106,6 +106,9 @@ public sealed class GrpcMiddleware
 
     private GrpcStatus Admission(GrpcCall call)
     {
+        // As in Go's server. The caller has given up already, so its request must have no effect.
+        if (call.Timeout == TimeSpan.Zero)
+            return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
         var encoding = call.Http.Request.Headers.GrpcEncoding;
         if (encoding.Count > 0 && encoding[0] is { Length: > 0 } name && name is not ("identity" or GzipMessage.Encoding))
             return GrpcTexts.NoDecompressor(name, isServer: true);

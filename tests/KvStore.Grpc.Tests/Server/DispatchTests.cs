@@ -109,19 +109,22 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
         (answer.Status, answer.Message).Should().Be(("8", "grpc: received message larger than max (2147483647 vs. 1000)"));
     }
 
-    [Fact]
-    public async Task Body_Truncated_IsInternal()
+    [Theory]
+    [InlineData("Echo", "2")]
+    [InlineData("Repeat", "13")]
+    public async Task Body_Truncated_IsRefused(string method, string status)
     {
-        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([1, 2], length: 3));
-        (answer.Status, answer.Message).Should().Be(("13", "unexpected EOF"));
+        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/" + method, RawCall.Frame([1, 2], length: 3));
+        (answer.Status, answer.Message).Should().Be((status, "unexpected EOF"));
     }
 
-    [Fact]
-    public async Task Body_Empty_IsInternal()
+    [Theory]
+    [InlineData("Echo", "2", "EOF")]
+    [InlineData("Repeat", "13", GrpcTexts.NoRequestMessage)]
+    public async Task Body_Empty_IsRefused(string method, string status, string message)
     {
-        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", []);
-        answer.Status.Should().Be("13");
-        answer.Message.Should().Be(GrpcTexts.NoRequestMessage);
+        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/" + method, []);
+        (answer.Status, answer.Message).Should().Be((status, message));
     }
 
     [Fact]

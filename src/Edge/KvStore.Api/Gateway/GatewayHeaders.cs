@@ -26,14 +26,14 @@ internal static class GatewayHeaders
         return metadata;
     }
 
-    /// <summary>The caller's deadline in the form of `grpc-timeout`; null if there is none.</summary>
+    /// <summary>The caller's deadline in the form of `grpc-timeout`; null if there is none. In etcd's gateway, zero means none.</summary>
     public static string? Timeout(IHeaderDictionary headers)
     {
         if (headers.GrpcTimeout.Count == 0 || headers.GrpcTimeout[0] is not { Length: > 0 } value)
             return null;
-        return TimeoutGrammar.TryParse(value, out _, out _)
-            ? value
-            : throw new GatewayException(StatusCode.InvalidArgument, $"invalid grpc-timeout: {value}");
+        if (!TimeoutGrammar.TryParse(value, out var timeout, out _))
+            throw new GatewayException(StatusCode.InvalidArgument, $"invalid grpc-timeout: {value}");
+        return timeout == TimeSpan.Zero ? null : value;
     }
 
     private static Microsoft.Extensions.Primitives.StringValues Checked(string name, Microsoft.Extensions.Primitives.StringValues values)

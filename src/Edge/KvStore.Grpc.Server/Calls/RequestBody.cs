@@ -111,6 +111,9 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
     // The client may end the requests between messages. An end within a message is an error, and so is a missing message where one is required.
     private ReadResult End()
     {
+        // For a unary call, Go's server passes on the error of its reader, which has no code.
+        if (call.Method.Shape == RpcShape.Unary)
+            throw new GrpcException(StatusCode.Unknown, _rest.Length < HeadBytes ? "EOF" : GrpcTexts.TruncatedMessage);
         if (_holdsBuffer && !_rest.IsEmpty)
             throw new GrpcException(StatusCode.Internal, GrpcTexts.TruncatedMessage);
         return _isSingle ? throw new GrpcException(StatusCode.Internal, GrpcTexts.NoRequestMessage) : new ReadResult(default, isCanceled: false, isCompleted: true);
