@@ -35,7 +35,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
         (await _host.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = granted.ID })).TTL.Should().Be(-1);
     }
 
-    /// <summary>The alarm is judged before the time that is asked for, as by etcd.</summary>
+    /// <summary>The alarm is checked before the time that is asked for, as by etcd.</summary>
     [Fact]
     public async Task Grant_OfATtlTooLargeDuringAnAlarm_IsRefusedForTheAlarm()
     {

@@ -3,7 +3,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The services over a real node: what the rooms promise each other holds where they meet.</summary>
+/// <summary>The services over a real node: the projects keep their guarantees to each other.</summary>
 public sealed class SingleNodeTests : IAsyncLifetime
 {
     private ApiHost _host = null!;

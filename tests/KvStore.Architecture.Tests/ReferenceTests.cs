@@ -50,7 +50,7 @@ public sealed class ReferenceTests
         wrong.Should().BeEmpty();
     }
 
-    /// <summary>What is measured or tested from elsewhere has a public door.</summary>
+    /// <summary>Code that another project measures or tests has a public interface.</summary>
     [Fact]
     public void Core_ShowsItsInsideToItsTwinTestsAlone()
     {

@@ -91,7 +91,7 @@ public sealed class MvccStoreModelTests
         failures.Should().BeInRange(50, 200);
     }
 
-    /// <summary>The same operations on the real store: the room and RocksDB agree about the door.</summary>
+    /// <summary>The same operations on the real store: Mvcc and RocksDB agree about the interface.</summary>
     [Theory]
     [InlineData(1, 6)]
     [InlineData(2, 60)]

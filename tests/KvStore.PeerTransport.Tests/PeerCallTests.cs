@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>The small request/response door between members.</summary>
+/// <summary>Small request/response calls between members.</summary>
 public sealed class PeerCallTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

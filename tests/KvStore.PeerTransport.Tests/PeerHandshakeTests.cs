@@ -4,7 +4,7 @@ using KvStore.Primitives;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>Who is refused at the door, and that both sides say why.</summary>
+/// <summary>The handshake refuses invalid peers, and both sides report the reason.</summary>
 public sealed class PeerHandshakeTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -23,7 +23,7 @@ internal static class AccessTable
     private const string Reads = "ETTD+D+";
     private const string Writes = "ETTDD++";
 
-    // The alarm is judged before the caller where both are judged at apply; who the caller is was established before.
+    // The alarm is checked before the caller where both are checked at apply; who the caller is was established before.
     private const string NoSpace = "STTSSSS";
     private const string KnownNoSpace = "ETTSSSS";
 

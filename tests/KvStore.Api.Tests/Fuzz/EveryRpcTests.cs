@@ -62,7 +62,7 @@ public sealed class EveryRpcTests : IAsyncLifetime
             _fatal().Should().BeNull();
         }
 
-        // A fuzzer that is refused at the door every time shows nothing.
+        // A fuzzer that is refused by the first check every time shows nothing.
         answered.Should().BeGreaterThan(Rounds * 8, $"{answered} answers");
         await AssertServesAsync();
     }

@@ -9,7 +9,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>A Kestrel with one room on a port of its own choosing.</summary>
+/// <summary>A Kestrel with one gRPC middleware on a port of its own choosing.</summary>
 internal sealed class GrpcHost : IAsyncDisposable
 {
     private readonly WebApplication _app;

@@ -88,7 +88,7 @@ public sealed class HostileConnectionTests
     [Fact]
     public async Task SlowHeaders_AreCutAtTheirTime()
     {
-        // #22143: a head that never ends. Kestrel's own clock judges it, so this waits for the real second.
+        // #22143: a head that never ends. Kestrel's own clock checks it, so this waits for the real second.
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll, kestrel: new GrpcKestrelOptions { HeadersTimeout = TimeSpan.FromSeconds(1) });
         using var http1 = await Http2Wire.ConnectAsync(host.Port);
         await http1.SendAsync("GET /health HTTP/1.1\r\nhost: x\r\n"u8.ToArray());

@@ -5,7 +5,7 @@ using System.Text;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Certificate and key files as people have them, each as etcd 3.5.30 judges it. The exceptions: files with a byte-order mark serve here, and keys and
+/// Certificate and key files as people have them, each as etcd 3.5.30 checks it. The exceptions: files with a byte-order mark serve here, and keys and
 /// signatures that the system's OpenSSL finds too weak do not.
 /// </summary>
 public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Keys>, IDisposable

@@ -8,7 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// What a signed token is still good for after a change of users: etcd judges its revision where keys are asked for, and nowhere else.
+/// What a signed token is still good for after a change of users: etcd checks its revision where keys are asked for, and nowhere else.
 /// </summary>
 public sealed class OldSignedTokenTests
 {

@@ -5,7 +5,7 @@ namespace KvStore.Interop.Tests;
 
 /// <summary>
 /// Status, hashes of any revision, alarms, defragmentation, downgrade targets that cannot be. One alarm at a time: in 3.5 every alarm
-/// that is taken back opens the door for all (by design 15).
+/// that is taken back allows all requests again (by design 15).
 /// </summary>
 internal sealed class MaintenanceRequests(Prng random)
 {

@@ -28,7 +28,7 @@ internal static class RefusalComparison
 
     /// <summary>
     /// By design 2: of several causes to refuse a transaction, 3.5 names the first put's before the first range's and a missing
-    /// key before a missing lease; since 3.6 the operations are judged one after the other, and the lease before the key.
+    /// key before a missing lease; since 3.6 the operations are checked one after the other, and the lease before the key.
     /// </summary>
     private static bool IsOtherCauseOfTheSameTxn(IMessage request, string expected, string actual) =>
         request is TxnRequest txn && CanCause(txn, expected) && CanCause(txn, actual);

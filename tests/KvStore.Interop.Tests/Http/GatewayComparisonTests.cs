@@ -19,7 +19,7 @@ public sealed class GatewayComparisonTests
     }
 
     /// <summary>
-    /// Requests with bytes changed, doubled, left out or exchanged between them: nonsense mostly, and judged alike. KVSTORE_GATEWAY sets
+    /// Requests with bytes changed, doubled, left out or exchanged between them: nonsense mostly, and answered alike. KVSTORE_GATEWAY sets
     /// their number, KVSTORE_SEED the seed.
     /// </summary>
     [Fact]

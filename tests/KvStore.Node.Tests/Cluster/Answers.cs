@@ -4,7 +4,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What the callers of one member were told; the first answer counts, as behind the real door.</summary>
+/// <summary>What the callers of one member were told; the first answer counts, as in PendingCalls.</summary>
 internal sealed class Answers : IReplies<Reply>
 {
     private readonly Dictionary<RequestId, Reply> _answers = [];

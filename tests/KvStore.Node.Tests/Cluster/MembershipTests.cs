@@ -101,7 +101,7 @@ public sealed class MembershipTests
         cluster.AwaitOk(other, other.Put("a", "1"));
     }
 
-    /// <summary>C7: two members that may each be removed, but not both: whoever was asked, the second is judged after the first.</summary>
+    /// <summary>C7: two members that may each be removed, but not both: whoever was asked, the second is checked after the first.</summary>
     [Fact]
     public void RemovalsAtOnceAtTwoFollowers_TheSecondIsJudgedByTheLeader()
     {
@@ -197,7 +197,7 @@ public sealed class MembershipTests
         follower.Status.Members.Should().HaveCount(6);
     }
 
-    /// <summary>What was asked for while another change was under way is judged by what that one made of the cluster.</summary>
+    /// <summary>What was asked for while another change was under way is checked against what that one made of the cluster.</summary>
     [Fact]
     public void ChangeThatWaited_IsJudgedWhenItsTurnComes()
     {

@@ -41,7 +41,7 @@ public sealed class MembershipRulesTests
         Judge(MembershipRequestKind.Remove, new MemberId((ulong)member), voters, started, active).Should().Be(
             Expected(refusal == "unhealthy-not" ? null : refusal));
 
-    /// <summary>C7 of a follower: it judges as the leader does by what the leader told it, and nothing when it did not ask.</summary>
+    /// <summary>C7 of a follower: it makes the leader's checks with the leader's data, and none if it did not ask.</summary>
     [Theory]
     [InlineData(MembershipRequestKind.AddVoter, 9, 2, "unhealthy")]
     [InlineData(MembershipRequestKind.AddVoter, 9, 3, null)]

@@ -4,7 +4,7 @@ namespace KvStore.Node.Tests;
 
 /// <summary>
 /// Random writes, compactions, lost commits, watchers and slowness, against the dumb store. For every watcher: what came is
-/// ordered, unique, whole, atomic, resumable and bookmarkable (W1, W2, W4, W6, W7, W11) — judged by <see cref="WatcherChecker"/>.
+/// ordered, unique, whole, atomic, resumable and bookmarkable (W1, W2, W4, W6, W7, W11) — checked by <see cref="WatcherChecker"/>.
 /// </summary>
 public sealed class WatchPropertyTests
 {

@@ -206,7 +206,7 @@ public sealed class ThreadLaneTests
             {
                 while (!first.TryPost((poster, i)))
                     Thread.Yield();
-                // Now and then the lanes park, so that posters run them.
+                // Now and then the lanes park, so that senders run them.
                 if (i % 64 == 0)
                     Thread.Yield();
             }
@@ -414,7 +414,7 @@ public sealed class ThreadLaneTests
     private static void PostUntil(ILane<int> lane, Func<bool> condition) =>
         SpinWait.SpinUntil(() => lane.TryPost(0) && condition(), TimeSpan.FromSeconds(60)).Should().BeTrue();
 
-    /// <summary>Which threads the handler ran on. Read by the poster when its message was handled.</summary>
+    /// <summary>Which threads the handler ran on. Read by the sender when its message was handled.</summary>
     private sealed class Threads : ILaneHandler<int>
     {
         private int _handled;

@@ -57,7 +57,7 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
         await AssertIdleAsync(member);
     }
 
-    /// <summary>Sends its frames on one connection after the other: whoever is hung up on comes again. Answers are read and dropped; the last one stays open.</summary>
+    /// <summary>Sends its frames on one connection after the other: it reconnects when the server closes one. Answers are read and dropped; the last one stays open.</summary>
     private static async Task<(long Sent, Http2Wire? Last)> FloodAsync(int port, Flood flood)
     {
         var sent = 0;

@@ -29,7 +29,7 @@ public sealed class ResidencyTests
         long.Parse(locked, CultureInfo.InvariantCulture).Should().BeGreaterThan(0, "no memory is locked");
     }
 
-    /// <summary>The shares as they are in force: the heap's is read back from the runtime.</summary>
+    /// <summary>The shares in use: the heap's is read back from the runtime.</summary>
     [Fact]
     public async Task Memory_Named_IsSharedOut()
     {

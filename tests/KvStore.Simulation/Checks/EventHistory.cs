@@ -10,7 +10,7 @@ namespace KvStore.Simulation;
 /// </summary>
 /// <remarks>
 /// Revisions that are compacted in the batch that made them are read from nobody. They form a gap, and questions that touch it
-/// are not judged.
+/// are not checked.
 /// </remarks>
 public sealed class EventHistory(SimulatedWorld world)
 {

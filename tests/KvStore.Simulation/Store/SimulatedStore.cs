@@ -61,7 +61,7 @@ public sealed class SimulatedStore : IOrderedStore
         _provider.AddCheckpoint(directory, picture);
     }
 
-    /// <summary>Closes the store. What was at risk stays at risk: the door promises durability by <see cref="Flush"/> alone.</summary>
+    /// <summary>Closes the store. What was at risk stays at risk: the interface promises durability by <see cref="Flush"/> alone.</summary>
     public void Dispose()
     {
         if (_ended)

@@ -17,7 +17,7 @@ public static class Checkout
     /// <summary>The distribution's older etcdctl: one more client that must work.</summary>
     public static string OldEtcdctl => Peer("KVSTORE_ETCD_OLD_DIR", ".cache/etcd-old/usr/bin", "etcdctl");
 
-    /// <summary>Prometheus' own judge of alert rules.</summary>
+    /// <summary>Prometheus' own checker of alert rules.</summary>
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 
     private static string Peer(string variable, string folder, string name)

@@ -6,24 +6,24 @@ namespace KvStore.Platform.Linux;
 /// <summary>
 /// A queue with a limited size, whose messages are handled by one thread at a time. To post, a thread claims a numbered slot, writes the
 /// message, and publishes it through the slot's number (the producer side of Vyukov's bounded queue). This needs no lock and no allocation,
-/// and keeps the order of each poster. The handler gets all waiting messages at once, up to the batch limit.
+/// and keeps the order of each sender. The handler gets all waiting messages at once, up to the batch limit.
 /// </summary>
 /// <remarks>
 /// Which thread runs the lane: an idle thread spins shortly, marks the lane as parked, and sleeps. Posting to a busy lane needs no system
 /// call. The first thread that posts to a parked lane clears the mark and thereby takes the lane. It either handles a batch itself and
 /// parks the lane again, while the lane's thread keeps sleeping, or it wakes that thread (ADR 0017). Two full memory fences prevent a
-/// missed message: the lane's thread marks first and then checks for messages, and a poster publishes first and then checks the mark.
+/// missed message: the lane's thread marks first and then checks for messages, and a sender publishes first and then checks the mark.
 /// </remarks>
 internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 {
     /// <summary>
-    /// About 2 µs (measured). Waking a parked lane costs the poster 5 µs and delays the message by 13 µs; posting to a busy lane costs 0.1
+    /// About 2 µs (measured). Waking a parked lane costs the sender 5 µs and delays the message by 13 µs; posting to a busy lane costs 0.1
     /// µs. Longer spinning would take processor time from the other lanes of a small machine.
     /// </summary>
     private const int SpinsBeforeParking = 60;
 
     /// <summary>
-    /// After this many batches of one message in a row, the lane assumes that it has a single poster. With four clients, about every third
+    /// After this many batches of one message in a row, the lane assumes that it has a single sender. With four clients, about every third
     /// batch has one message by chance. Running these on the caller's thread cost 20 % more processor time per put (measured).
     /// </summary>
     private const int LoneBatchesMin = 16;
@@ -270,7 +270,7 @@ internal interface IThreadLane : IDisposable
 }
 
 /// <summary>
-/// Fields that posters and the lane's thread write, each in 128 bytes of its own, because processors load cache lines in pairs. Not nested
+/// Fields that senders and the lane's thread write, each in 128 bytes of its own, because processors load cache lines in pairs. Not nested
 /// in the lane, because a generic type cannot have an explicit layout.
 /// </summary>
 [StructLayout(LayoutKind.Explicit, Size = 512)]

@@ -9,7 +9,7 @@ namespace KvStore.Platform.Linux;
 public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
 {
     /// <summary>
-    /// Waking a thread costs about 20 µs of processor time in total. To save that, a poster runs a batch itself if it takes no more than
+    /// Waking a thread costs about 20 µs of processor time in total. To save that, a sender runs a batch itself if it takes no more than
     /// about twice as long.
     /// </summary>
     private static readonly TimeSpan DefaultBriefRun = TimeSpan.FromMicroseconds(50);

@@ -9,7 +9,7 @@ internal static class MembersRefusals
     /// <summary>Since 3.6 a cluster with a member down grows while a quorum of the larger one is there.</summary>
     public const int GrowsWithAMemberDown = 32;
 
-    /// <summary>What is judged only once the cluster is healthy enough.</summary>
+    /// <summary>What is checked only once the cluster is healthy enough.</summary>
     private static readonly string[] LaterRefusals =
         ["FailedPrecondition: etcdserver: too many learner members in cluster", "FailedPrecondition: etcdserver: Peer URLs already exists"];
 
