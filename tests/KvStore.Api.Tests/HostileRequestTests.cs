@@ -9,8 +9,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// What no honest client sends (hardening 2b, Ada Logics 2022): bytes that are no message, numbers that are no enum, headers that
-/// are no text. Every such call ends with a status that says so, and the member goes on.
+/// Malformed requests (hardening 2b, Ada Logics 2022): invalid messages, enum values and headers. Each call ends with a status that names the
+/// problem, and the member keeps running.
 /// </summary>
 public sealed class HostileRequestTests : IAsyncLifetime
 {

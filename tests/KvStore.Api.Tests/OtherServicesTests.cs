@@ -73,7 +73,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));
     }
 
-    /// <summary>What is read at the answer's revision the lease still protected; method: a key changes while the leader renews.</summary>
+    /// <summary>The lease still protected the data at the response's revision. The test changes a key while the leader renews the lease.</summary>
     [Fact]
     public async Task KeepAlive_KeysChangeMeanwhile_HasTheRevisionOfBeforeTheRenewal()
     {

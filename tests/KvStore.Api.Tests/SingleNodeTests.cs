@@ -134,7 +134,7 @@ public sealed class SingleNodeTests : IAsyncLifetime
         pieces[^1].Blob.ToByteArray().Should().Equal(sum);
     }
 
-    /// <summary>Copies are given back, also by callers who leave in the middle: a member with room for a few serves many.</summary>
+    /// <summary>Copies of the store are released even when the caller leaves early, so a member that can hold only a few serves many calls.</summary>
     [Fact]
     public async Task Snapshot_AbandonedManyTimes_IsStillServed()
     {

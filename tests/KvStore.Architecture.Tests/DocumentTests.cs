@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>What the documents name exists.</summary>
+/// <summary>Checks that the documents refer only to things that exist.</summary>
 public sealed partial class DocumentTests
 {
     /// <summary>Written by a run of their own (./build.sh bench) or by the tests that compare with etcd; a fresh checkout may lack them.</summary>

@@ -35,7 +35,7 @@ public sealed class RpcTests : IDisposable
         var inProtos = Files().SelectMany(static file => file.Services).SelectMany(static service => service.Methods)
             .Select(static method => $"/{method.Service.FullName}/{method.Name}");
         var answered = _services.Table.Counters.Select(static counters => counters.Method.Path);
-        // A list, not a set: a path that is answered and listed would stand in it twice.
+        // A list, not a set: a path that is both answered and listed as missing would appear twice.
         Sorted(answered.Concat(MissingRpcs.Paths)).Should().Equal(Sorted(inProtos));
     }
 

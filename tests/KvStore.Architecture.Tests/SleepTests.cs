@@ -6,7 +6,7 @@ namespace KvStore.Architecture.Tests;
 /// </summary>
 public sealed class SleepTests
 {
-    // Cut in two, so that this file is none of its own findings.
+    // The strings are split so that the search does not match this file.
     private static readonly string[] _sleeps = ["Task." + "Delay(", "Thread." + "Sleep("];
 
     /// <summary>Files that let time pass all the same: how often, and why.</summary>

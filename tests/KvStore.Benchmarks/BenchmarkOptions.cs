@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>What the command line may say.</summary>
+/// <summary>The command-line options.</summary>
 internal sealed record BenchmarkOptions
 {
     private const long KeysUsual = 10_000_000;

@@ -112,7 +112,7 @@ internal sealed class Comparison(BenchmarkOptions options)
     private Task<bool> CompareAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure) =>
         TryAsync($"{group.Title}: {row.Name}", async () => await ShowAsync(await RoundsAsync(group, row, measure).ConfigureAwait(false)).ConfigureAwait(false));
 
-    /// <summary>What cannot be measured, or started, is said (false), and the rest is measured: a run takes half an hour.</summary>
+    /// <summary>Records a failure to start or measure, and returns false. The run continues, because repeating it takes half an hour.</summary>
     private async Task<bool> TryAsync(string what, Func<Task> measure)
     {
         try
@@ -138,7 +138,7 @@ internal sealed class Comparison(BenchmarkOptions options)
         await WriteAsync().ConfigureAwait(false);
     }
 
-    // After each row: who stops a long run keeps what it has shown.
+    // Called after each row, so that an interrupted run keeps its results.
     private Task WriteAsync() => MarkdownReport.WriteAsync(options, _results, _failed, Stopwatch.GetElapsedTime(_started));
 
     private async Task<ComparedRow> RoundsAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure)

@@ -65,7 +65,7 @@ public sealed class RevisionReadsTests : IDisposable
         }
 
         using var view = _store.OpenView();
-        // What is committed after the view was opened is there when its scan is.
+        // These keys are committed after the view is opened, but before its scan is opened.
         Fill(keys: 10, perTxn: 1);
         var (found, missing, at) = (0, 0, new ItemRevision(new Revision(2), 0));
         for (var i = 0; i < 20_000; i++)

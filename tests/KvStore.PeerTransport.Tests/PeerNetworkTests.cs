@@ -62,7 +62,7 @@ public sealed class PeerNetworkTests
             (await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Length.Should().Be(100_000 + i);
     }
 
-    /// <summary>Votes and heartbeats do not wait: what finds no room is dropped, and counted for etcd_network_peer_received_failures_total.</summary>
+    /// <summary>Votes and heartbeats do not wait. If the inbox is full, they are dropped and counted in etcd_network_peer_received_failures_total.</summary>
     [Fact]
     public async Task Control_InboxFull_IsDroppedAndCounted()
     {

@@ -34,7 +34,7 @@ public sealed class ThreadPoolGuardTests
         after.Should().Be(own);
     }
 
-    /// <summary>As ranges of hundreds of megabytes do: who has a short call takes turns with them.</summary>
+    /// <summary>Simulates ranges of hundreds of megabytes. Short calls must get turns between them.</summary>
     [Fact]
     public void Threads_AreLentWhileAllComputeForLong_ButFew()
     {

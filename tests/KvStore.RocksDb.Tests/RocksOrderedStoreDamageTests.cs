@@ -39,7 +39,7 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
                 detected++;
         }
 
-        // What is harmless: properties and trailer bytes that reads do not use.
+        // Damage is harmless in properties and trailer bytes that reads do not use.
         detected.Should().BeInRange(40, 48);
     }
 

@@ -2,7 +2,8 @@ namespace KvStore.TestRunner;
 
 /// <summary>
 /// Runs test projects that are built: <c>kvstore-tests [--times] TESTS_FOLDER [PROJECT...]</c>. Without names, all of them. Those that start the
-/// server or kvctl begin when standard input ends: until then the programs may still be compiled. What stands in it says why that failed.
+/// server or kvctl begin when standard input ends: until then the programs may still be compiled. Any text on standard input says why the compilation
+/// failed.
 /// </summary>
 internal static class Program
 {

@@ -5,7 +5,7 @@ using Microsoft.Diagnostics.Runtime;
 
 namespace KvStore.TestRunner;
 
-/// <summary>What a .NET process is doing: the stacks of its threads, and the async methods that wait, which are on no stack.</summary>
+/// <summary>Reports the state of a .NET process: the stacks of its threads, and the async methods that wait, which are on no stack.</summary>
 internal static partial class StackReport
 {
     private const int FramesMax = 25;
@@ -38,7 +38,7 @@ internal static partial class StackReport
         foreach (var thread in runtime.Threads)
         {
             var frames = thread.EnumerateStackTrace().Select(frame => frame.Method?.Signature).OfType<string>().Take(FramesMax).ToList();
-            // What xunit does to call a test tells nothing of the test.
+            // Omit xunit's own stack frames, which say nothing about the test.
             var last = frames.FindLastIndex(frame => frame.StartsWith("KvStore", StringComparison.Ordinal));
             if (last >= 0)
                 text.Append(CultureInfo.InvariantCulture, $"thread {thread.ManagedThreadId}\n  at ").AppendJoin("\n  at ", frames.Take(last + 1)).Append('\n');

@@ -4,7 +4,7 @@ namespace KvStore.TestRunner;
 /// <param name="Name">The project's name, which ends in <c>.Tests</c>.</param>
 /// <param name="Program">The built program.</param>
 /// <param name="StartsPrograms">Its tests start the server or kvctl as processes.</param>
-/// <param name="HasQuietTests">Some of its tests judge times or memory, and have the machine to themselves.</param>
+/// <param name="HasQuietTests">Some of its tests check timing or memory, and have the machine to themselves.</param>
 internal sealed record TestProject(string Name, string Program, bool StartsPrograms, bool HasQuietTests)
 {
     /// <summary>A collection with this name is run when all other tests are over.</summary>

@@ -1,8 +1,8 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// What a test saw in its own run, kept in a file beside it for docs/COMPATIBILITY.md. KVSTORE_REWRITE=1 writes it; otherwise a run must
-/// still see everything that stands there, and may see more.
+/// A test's observations, kept in a file beside it for docs/COMPATIBILITY.md. KVSTORE_REWRITE=1 writes the file. Otherwise a run must observe
+/// everything in the file, and may observe more.
 /// </summary>
 public sealed class Witness
 {

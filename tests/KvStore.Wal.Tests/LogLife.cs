@@ -47,7 +47,7 @@ internal sealed class LogLife
         }
     }
 
-    /// <summary>What a new process finds must be the state after one of the records since the last sync.</summary>
+    /// <summary>The recovered state must be the state after one of the records since the last sync.</summary>
     public void CheckRecovered(string where)
     {
         var found = Fixture.Recover();

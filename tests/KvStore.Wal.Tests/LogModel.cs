@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>What a log holds, kept the simple way. Immutable: every change gives the next state.</summary>
+/// <summary>A simple model of a log's contents. Immutable: every change gives the next state.</summary>
 internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term MarkTerm, string Membership, IReadOnlyList<LogEntry> Entries)
 {
     public static readonly LogModel Empty = new(default, LogIndex.Zero, Term.Zero, "", []);

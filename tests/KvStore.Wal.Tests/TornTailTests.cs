@@ -27,7 +27,7 @@ public sealed class TornTailTests
             _fixture.Disk.WriteAll(path, content);
             var recovered = _fixture.Recover();
             WriteAheadLogTests.AssertSame(acknowledged, recovered.Entries);
-            // The repair is complete: the next process finds a clean end and room to write.
+            // The repair is complete: the next process finds a clean end and can append.
             var log = _fixture.Open();
             _fixture.Recovered.RepairedBytes.Should().Be(0);
             log.Append(null, Entries(11, 1, term: 2));

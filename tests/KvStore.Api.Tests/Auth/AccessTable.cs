@@ -9,9 +9,9 @@ using KvStore.Protocol.Memberships;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Who may call what. A row has one letter for each caller, in the order of <see cref="Callers"/>: <c>+</c> let in (whatever else is
-/// wrong with the request), <c>E</c> user name is empty, <c>T</c> invalid auth token, <c>D</c> permission denied, <c>S</c> database
-/// space exceeded. The second word holds while the NOSPACE alarm is on.
+/// The callers that may use each RPC. A row has one letter for each caller, in the order of <see cref="Callers"/>: <c>+</c> allowed (the request may
+/// still fail for another reason), <c>E</c> user name is empty, <c>T</c> invalid auth token, <c>D</c> permission denied, <c>S</c> database space
+/// exceeded. The second word applies while the NOSPACE alarm is on.
 /// </summary>
 internal static class AccessTable
 {
@@ -23,7 +23,7 @@ internal static class AccessTable
     private const string Reads = "ETTD+D+";
     private const string Writes = "ETTDD++";
 
-    // The alarm is checked before the caller where both are checked at apply; who the caller is was established before.
+    // At apply, the alarm is checked before the caller's permissions. The token is checked earlier than both.
     private const string NoSpace = "STTSSSS";
     private const string KnownNoSpace = "ETTSSSS";
 
@@ -33,7 +33,7 @@ internal static class AccessTable
             yield return row;
         yield return new("/grpc.health.v1.Health/Check", new HealthCheckRequest(), Open);
         yield return new("/grpc.health.v1.Health/Watch", new HealthCheckRequest(), Open);
-        // What ends the table: a lease is gone afterwards, and then nobody is asked who he is.
+        // These rows come last, because they revoke a lease and disable authentication.
         yield return new("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = AuthHost.SecretLease }, Root);
         yield return new("/etcdserverpb.Auth/AuthDisable", new AuthDisableRequest(), Root);
     }

@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A real node with authentication on, and callers of every kind: <c>root</c>, <c>writer</c> and <c>reader</c> of the keys from k/ to
-/// k0, <c>plain</c> without a role; and tokens that are none: <c>unknown</c>, and <c>gone</c>, of a root user who was deleted.
+/// A real node with authentication on, and callers of every kind: <c>root</c>, <c>writer</c> and <c>reader</c> of the keys from k/ to k0,
+/// <c>plain</c> without a role. Two tokens are invalid: <c>unknown</c>, and <c>gone</c>, which belongs to a deleted root user.
 /// </summary>
 internal sealed class AuthHost : IAsyncDisposable
 {
@@ -78,7 +78,7 @@ internal sealed class AuthHost : IAsyncDisposable
 
     private async Task<string> FirstAsync(string path, IMessage request, CallOptions options)
     {
-        // What has nothing to tell yet was let in.
+        // A stream that sends nothing before the timeout counts as allowed.
         using var stream = Api.Channel.OpenStream(path, options with { Timeout = TimeSpan.FromMilliseconds(700) });
         await stream.WriteAsync(request.ToByteArray());
         try

@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>What happens when users change at the wrong moment, and when a token is asked for before it is known.</summary>
+/// <summary>Tests races: users change during a request, or a token is used before the member knows it.</summary>
 public sealed class JudgedReadTests : IAsyncLifetime, IDisposable
 {
     private readonly SimpleTokens _tokens = new(TimeProvider.System, TimeSpan.FromMinutes(5));

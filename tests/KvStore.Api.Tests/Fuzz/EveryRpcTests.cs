@@ -118,7 +118,7 @@ public sealed class EveryRpcTests : IAsyncLifetime
         }
         catch (GrpcException refused)
         {
-            // What a generated base says for a method that the service has forgotten to override.
+            // The generated base class returns this status for a method that the service does not override.
             refused.Status.Should().NotBe(new GrpcStatus(StatusCode.Unimplemented, ""), $"{rpc.FullName} is served");
             (refused.Status.Message != GrpcTexts.InternalError && (waits || refused.Code != StatusCode.DeadlineExceeded)).Should().BeTrue(
                 $"{rpc.FullName} {Convert.ToHexString(request)}: {refused.Status}");

@@ -173,7 +173,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         methods.Except(GatewayRoutes.All.Values.Select(method => method.FullName)).Should().Equal("etcdserverpb.KV.RangeStream");
     }
 
-    // Lock and Campaign are right to wait for whoever was first, garbage or not.
+    // Lock and Campaign correctly wait for the current holder, even when the request is garbage.
     private static bool IsDone(string method) =>
         method is not ("v3lockpb.Lock.Lock" or "v3electionpb.Election.Campaign") && !MissingRpcs.Paths.Contains("/" + method[..method.LastIndexOf('.')] + "/" + method[(method.LastIndexOf('.') + 1)..]);
 

@@ -101,7 +101,7 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         using var events = await KeyEvents.OfAsync(_host, "post/");
         var second = CampaignAsync("post", 2, "two");
         (await events.NextAsync()).Should().Be("PUT post/2");
-        // What the first says after the second came is later than the second's place, and the second is told all the same.
+        // The leader proclaims at a later revision than the second candidate's key. The observer must still see the second candidate take over.
         await _host.CallAsync<ProclaimResponse>(Service + "Proclaim", new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("last") });
         (await NextAsync(observer)).Should().Be("post/1 last");
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = first.Leader });

@@ -25,7 +25,7 @@ public sealed class CompactionScheduleTests
         Run(schedule, turns: 75, leads: _ => true).Should().Equal((50, 100), (60, 109), (70, 119));
     }
 
-    /// <summary>Who comes to lead has kept its notes: it compacts at once, and not to what it has just seen.</summary>
+    /// <summary>A new leader uses the revisions it recorded as a follower. It compacts at once, and not to the latest revision.</summary>
     [Fact]
     public void ByTime_NewLeader_UsesItsNotes()
     {

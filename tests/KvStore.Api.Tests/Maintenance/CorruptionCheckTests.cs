@@ -46,7 +46,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().Equal(Third);
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = Third.Value, Alarm = AlarmType.Corrupt });
-        // What etcd does then: writes are refused, reads are not.
+        // As in etcd, writes are now refused and reads still work.
         (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w"))).Should().Be("DataLoss: etcdserver: corrupt cluster");
         (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") })).Kvs.Should().ContainSingle();
     }
@@ -69,7 +69,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         (await _check.IsSoundAsync(default)).Should().BeTrue();
     }
 
-    /// <summary>Who has not applied the compaction yet is compared at the next look.</summary>
+    /// <summary>A member that has not applied the compaction yet is compared at the next check.</summary>
     [Fact]
     public async Task CheckOfCompaction_NobodyHasCompactedSoFar_IsToBeDoneAgain()
     {

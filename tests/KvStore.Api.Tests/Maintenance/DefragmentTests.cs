@@ -69,7 +69,7 @@ public sealed class DefragmentTests : IAsyncLifetime
         merged.Set();
     }
 
-    /// <summary>The usual order of a script: compact, and defragment at once. What was compacted is gone when the second call returns.</summary>
+    /// <summary>Scripts usually compact and then defragment at once. The compacted data is gone when the second call returns.</summary>
     [Fact]
     public async Task AfterACompaction_TheSizeIsThatOfWhatIsLeft()
     {

@@ -44,7 +44,7 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
 
     public SimulatedStoreOptions Stores { get; } = new();
 
-    /// <summary>What ended a lane, if anything did.</summary>
+    /// <summary>The fatal error that stopped a lane, if any.</summary>
     public string? Fatal { get; private set; }
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => false;

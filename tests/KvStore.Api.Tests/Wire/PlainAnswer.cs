@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>What came back: the messages with their prefixes, and the headers that end a call; null for one that is not there.</summary>
+/// <summary>A raw response: the messages with their prefixes, and the headers that end the call. A missing header is null.</summary>
 internal sealed record PlainAnswer(int HttpStatus, byte[] Messages, string? Status, string? Message)
 {
     /// <summary>The only message.</summary>

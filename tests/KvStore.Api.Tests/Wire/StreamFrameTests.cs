@@ -32,7 +32,7 @@ public sealed class StreamFrameTests
         }
     }
 
-    /// <summary>What a leader says again and again, faster than it is told.</summary>
+    /// <summary>A leader proclaims repeatedly, faster than the values are sent to the observer.</summary>
     [Fact]
     public async Task Proclamations_InARow_HaveAFrameEach()
     {

@@ -1,16 +1,16 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>One promise of etcd's contract and what stands for it here.</summary>
-/// <param name="Key">What is promised: a path, a name, a rule.</param>
-/// <param name="Facts">What etcd's users may rely on, in the columns of the kind.</param>
+/// <summary>One promise of etcd's contract and the evidence that KvStore keeps it.</summary>
+/// <param name="Key">The subject of the promise: a path, a name, a rule.</param>
+/// <param name="Facts">The facts that etcd's users may rely on, in the columns of the kind.</param>
 /// <param name="Tests">Tests that show it, as Class.Method.</param>
-/// <param name="ByDesign">Why it is otherwise here on purpose; null when it is not.</param>
+/// <param name="ByDesign">Why KvStore differs on purpose; null when it does not.</param>
 /// <param name="Missing">Why nothing shows it; null when something does.</param>
 internal sealed record Row(string Key, IReadOnlyList<string> Facts, IReadOnlyList<string> Tests, string? ByDesign, string? Missing)
 {
     private const string NoTest = "no test shows it";
 
-    /// <param name="key">What is promised.</param>
+    /// <param name="key">The subject of the promise.</param>
     /// <param name="facts">The columns.</param>
     /// <param name="evidence">Tests with commas between them, "design: why", "missing: why", or nothing.</param>
     /// <param name="witnesses">Tests known from elsewhere.</param>

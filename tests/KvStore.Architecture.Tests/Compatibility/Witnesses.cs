@@ -1,8 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// What tests saw themselves: files that a test writes from its own run (KVSTORE_REWRITE=1) and otherwise holds its run against.
-/// The first line names the test, each other one a thing that it compared with etcd's.
+/// Reads the files in which tests record their comparisons with etcd. A test writes its file with KVSTORE_REWRITE=1, and otherwise checks its run
+/// against the file. The first line names the test; each later line names one compared item.
 /// </summary>
 internal sealed class Witnesses
 {

@@ -3,13 +3,13 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>What the inner benchmarks found when they were last kept: a line each of name, nanoseconds and bytes allocated, for one operation.</summary>
+/// <summary>The last saved results of the inner benchmarks. Each line has a name, then the nanoseconds and allocated bytes per operation.</summary>
 internal static class Baseline
 {
-    /// <summary>Whoever measures on another machine, or beside others, is told the factor; only what no machine explains is a failure.</summary>
+    /// <summary>A smaller slowdown is only reported, because a different or busy machine could explain it.</summary>
     private const double TimesSlowerMax = 3;
 
-    /// <summary>What a whole run allocated is divided by its operations: tables that grow now and then, and what the measuring itself takes.</summary>
+    /// <summary>Bytes per operation are an average over the run. They include occasional table growth and the cost of measuring.</summary>
     private const double MoreBytesMax = 0.05;
 
     private const double StrayBytes = 1;

@@ -41,7 +41,7 @@ internal sealed class StuckWatchers : IDisposable
         }
     }
 
-    /// <summary>What the process does, until its standard input ends, as it does with its owner.</summary>
+    /// <summary>The body of the child process. It runs until standard input closes, which also happens when the parent exits.</summary>
     public static async Task<int> HoldAsync(string endpoint, string prefix, int count)
     {
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = KeySpace.EndOf(prefix) } }.ToByteArray();

@@ -1,6 +1,6 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>What of a row a target is about.</summary>
+/// <summary>The measure of a row that a target applies to.</summary>
 internal enum Aspect
 {
     /// <summary>Our figure by etcd's.</summary>

@@ -1,6 +1,6 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>What holds a row below its target, as the notes under the tables show with a profile and with what was tried.</summary>
+/// <summary>The reason why a row misses its target. The notes under the tables give a profile and the fixes that were tried.</summary>
 /// <param name="What">In a few words.</param>
 /// <param name="Heading">Of the note, in <c>docs/benchmark-notes.md</c>.</param>
 internal sealed record Bottleneck(string What, string Heading)

@@ -2,11 +2,11 @@ using System.Globalization;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>What a row is to reach.</summary>
-/// <param name="Aspect">Of what.</param>
-/// <param name="Bound">The least, or the most.</param>
-/// <param name="IsLeast">Whether the bound is from below.</param>
-/// <param name="Bottleneck">Said where it is missed.</param>
+/// <summary>A target for a row.</summary>
+/// <param name="Aspect">The measure that it applies to.</param>
+/// <param name="Bound">The minimum or maximum.</param>
+/// <param name="IsLeast">Whether the bound is a minimum.</param>
+/// <param name="Bottleneck">Reported when the target is missed.</param>
 internal sealed record Target(Aspect Aspect, double Bound, bool IsLeast, Bottleneck? Bottleneck)
 {
     public static Target AtLeast(Aspect aspect, double bound, Bottleneck? bottleneck = null) => new(aspect, bound, IsLeast: true, bottleneck);

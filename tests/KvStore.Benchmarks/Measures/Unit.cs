@@ -1,6 +1,6 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>What a row's figure counts.</summary>
+/// <summary>The unit of a row's figure.</summary>
 internal enum Unit
 {
     /// <summary>More is better.</summary>

@@ -9,7 +9,7 @@ internal sealed record ComparedRow(RowGroup Group, Row Row, IReadOnlyList<Measur
 
     public double Ratio(Func<Measurement, double?> figure) => Etcd(figure) is > 0 and var etcd ? Ours(figure) / etcd : 0;
 
-    /// <summary>Whether ours has this figure without a failure, and it is what is asked; a figure of 0 is none.</summary>
+    /// <summary>Whether KvStore ran without failures and met the target. A figure of 0 counts as missing, except for growth.</summary>
     public bool Meets(Target target) => OurRuns.Count > 0 && Failures(OurRuns) == 0 && (Value(target.Aspect) > 0 || target.Aspect == Aspect.Growth) && target.IsMet(Value(target.Aspect));
 
     public double Value(Aspect aspect) => aspect switch

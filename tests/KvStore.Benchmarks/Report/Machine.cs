@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>What the figures were made on.</summary>
+/// <summary>Describes the machine that ran the benchmarks.</summary>
 internal static class Machine
 {
     /// <summary>Processor, memory, system, runtime and the disk of the servers' data, a line each.</summary>

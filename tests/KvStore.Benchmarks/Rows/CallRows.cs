@@ -11,7 +11,7 @@ internal static class CallRows
 
     private static readonly KeySpace Keys = new();
 
-    /// <summary>What these rows read and overwrite: 10,000 keys.</summary>
+    /// <summary>Writes the 10,000 keys that these rows read and overwrite.</summary>
     public static Task FillAsync(MeasuredCluster cluster) => cluster.FillAsync(Keys);
 
     public static IEnumerable<Row> OneMember() =>

@@ -104,7 +104,7 @@ internal static class LargeRows
             var head = await channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
             await channel.UnaryAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = head.Header.Revision, Physical = true }, CompactionResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
             await channel.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
-            // What they held up is answered, and so counted, first.
+            // Let the calls that compaction and defragmentation delayed finish, so that they are counted.
             await Task.Delay(TimeSpan.FromSeconds(1)).ConfigureAwait(false);
         }
         finally

@@ -8,7 +8,7 @@ internal static class LargeStoreRows
 {
     private static readonly DiskSize Wanted = new(Gigabytes: 50, EtcdGigabytes: 2, MemoryBytes: 2L << 30, Rest: TimeSpan.FromMinutes(2));
 
-    /// <summary>What is loaded within a minute, and the least memory that our server can be given.</summary>
+    /// <summary>As much data as loads within a minute, with the minimum memory that our server accepts.</summary>
     private static readonly DiskSize Small = new(Gigabytes: 4, EtcdGigabytes: 1, MemoryBytes: 1L << 30, Rest: TimeSpan.FromSeconds(30));
 
     /// <summary>As large as the objects of a control plane become.</summary>
@@ -95,7 +95,7 @@ internal static class LargeStoreRows
 
     /// <param name="Gigabytes">Of values.</param>
     /// <param name="EtcdGigabytes">The same for etcd, which reads its whole log of these transactions into memory when it starts.</param>
-    /// <param name="MemoryBytes">What a server may take.</param>
-    /// <param name="Rest">Before it is read: a disk that was written gigabytes keeps some reads waiting for a while, whoever asks. A store in use has that behind it.</param>
+    /// <param name="MemoryBytes">The memory limit of a server.</param>
+    /// <param name="Rest">The pause before reading. After gigabytes of writes, a disk delays some reads for a while, which is not typical of a store in use.</param>
     private sealed record DiskSize(double Gigabytes, double EtcdGigabytes, long MemoryBytes, TimeSpan Rest);
 }

@@ -14,7 +14,7 @@ internal static class LeaseRows
     /// <summary>Until all run out: time to grant them on the slower side, on a slow machine too. Leases that run out meanwhile would hold up the others.</summary>
     private static readonly TimeSpan UntilExpiry = TimeSpan.FromSeconds(30);
 
-    /// <summary>Who has not removed them by then is not waited for.</summary>
+    /// <summary>How long to wait for a server to remove the expired leases.</summary>
     private static readonly TimeSpan GiveUpAfter = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan ExpiryPoll = TimeSpan.FromMilliseconds(50);

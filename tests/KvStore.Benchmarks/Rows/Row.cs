@@ -6,6 +6,6 @@ internal sealed record Row(string Name, Unit Unit, Func<RowRun, Task<Measurement
     /// <summary>Empty for a row that is shown for what it says, without a goal.</summary>
     public IReadOnlyList<Target> Targets { get; init; } = [];
 
-    /// <summary>What a reader has to know to understand the figure.</summary>
+    /// <summary>A note that explains the figure.</summary>
     public string Note { get; init; } = "";
 }

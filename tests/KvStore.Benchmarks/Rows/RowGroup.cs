@@ -13,6 +13,6 @@ internal sealed record RowGroup(string Title, int Members, ClusterLifetime Lifet
     /// <summary>Writes what new servers hold before any row.</summary>
     public Func<MeasuredCluster, Task> PrepareAsync { get; init; } = _ => Task.CompletedTask;
 
-    /// <summary>What each member is told to keep to; null for no limit. See <see cref="MemoryAllowance"/>.</summary>
+    /// <summary>The memory limit of each member; null for no limit. See <see cref="MemoryAllowance"/>.</summary>
     public long? MemoryBytes { get; init; }
 }

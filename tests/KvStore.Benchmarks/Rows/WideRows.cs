@@ -6,7 +6,7 @@ namespace KvStore.Benchmarks;
 /// <summary>A million keys of 1 KB: a gigabyte, of which clients read large parts.</summary>
 internal static class WideRows
 {
-    /// <summary>What a client pages with: as kube-apiserver's largest page.</summary>
+    /// <summary>The client's page size, equal to kube-apiserver's largest page.</summary>
     private const int PageKeys = 10_000;
 
     /// <summary>By how much a large read may raise a server's memory: the answer must not be held as a whole.</summary>

@@ -11,7 +11,7 @@ internal sealed class MeasuredCluster : IDisposable
     // Errors only: neither side is to be measured by what it logs. The quota is above what any row writes.
     private static readonly string[] Flags = ["--log-level", "error", "--quota-backend-bytes", "137438953472"];
 
-    /// <summary>An end in order writes what is buffered, a start may read much of what is stored. Who takes longer has no figure.</summary>
+    /// <summary>A clean stop flushes buffers, and a start may read much of the store. A server that exceeds this limit gets no figure.</summary>
     private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(5);
 
     /// <summary>Success, and what calls end with that their caller gave up: at etcd the third.</summary>

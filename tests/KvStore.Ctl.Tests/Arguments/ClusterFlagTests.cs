@@ -28,7 +28,7 @@ public sealed class ClusterFlagTests
                 member.Dispose();
         }
 
-        // What stands before the separator in each line.
+        // Returns the text before the separator in each line.
         async Task<IEnumerable<string>> LinesAsync(string separator, params string[] words)
         {
             var run = new CtlRun();

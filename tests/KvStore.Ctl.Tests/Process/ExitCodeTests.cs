@@ -42,7 +42,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         (result.ExitCode, result.Errors).Should().Be((6, "Error: standard output: No space left on device\n"));
     }
 
-    /// <summary>The error that was made first, even if its usage finds no room.</summary>
+    /// <summary>The first error is reported, even if the usage text cannot be written.</summary>
     [Fact]
     public async Task WrongFlag_AndOutputOnAFullDisk_EndsWithTheWrongFlag()
     {

@@ -12,7 +12,7 @@ public sealed class PublishedTests
     {
         var program = Path.Combine(Checkout.Root, ".cache/kvctl/kvctl");
         File.Exists(program).Should().BeTrue("./build.sh build makes it");
-        // A native program is one file. What was made on a machine without a linker holds native code beside .NET's.
+        // A native program is one file. On a machine without a linker, the build makes an assembly with both native and .NET code.
         var assembly = program + ".dll";
         if (!File.Exists(assembly))
             return;

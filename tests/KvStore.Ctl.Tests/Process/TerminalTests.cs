@@ -6,7 +6,7 @@ namespace KvStore.Ctl.Tests;
 /// <summary>Long work on a terminal of its own (util-linux `script`), which is typed into as a user does.</summary>
 public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
 {
-    /// <summary>What the terminal sends as SIGINT.</summary>
+    /// <summary>Ctrl+C, which the terminal turns into SIGINT.</summary>
     private const char Interrupt = '\u0003';
 
     /// <summary>Before each word of progress; what returns to the line's begin is the end of a line to who reads it here.</summary>

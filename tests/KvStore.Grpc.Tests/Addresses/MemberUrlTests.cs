@@ -139,7 +139,7 @@ public sealed class MemberUrlTests
                 (ip.Address.Equals(IPAddress.Any) || ip.Address.Equals(IPAddress.IPv6Any) || ip.Port == 0).Should().BeFalse(name.Text);
                 break;
             case DnsEndPoint dns:
-                // What the platform's look-up takes without an exception of another kind.
+                // The platform's DNS look-up accepts such names without throwing an unexpected kind of exception.
                 (dns.Host.Length is > 0 and <= 254 && dns.Port > 0 && dns.Host.All(char.IsAscii)).Should().BeTrue(name.Text);
                 break;
             default:

@@ -2,7 +2,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Who gets the memory for large answers, in which order, and who loses it.</summary>
+/// <summary>Tests which calls get memory for large answers, in which order, and which calls lose it.</summary>
 public sealed class AnswerBudgetTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(7);

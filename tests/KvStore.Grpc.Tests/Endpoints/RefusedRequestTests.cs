@@ -59,7 +59,7 @@ public sealed class RefusedRequestTests : IAsyncLifetime
         (await call.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeFalse();
     }
 
-    /// <summary>What is written meanwhile follows what was written before.</summary>
+    /// <summary>Requests written during the retry are sent after the earlier requests.</summary>
     [Fact]
     public async Task Stream_RefusedWhileOpen_GoesOnWithAllOfItsRequests()
     {

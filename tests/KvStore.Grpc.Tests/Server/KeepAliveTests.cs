@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Keep-alive enforcement on real connections: who pings too often hears why, with the words that gRPC clients know.</summary>
+/// <summary>Keep-alive enforcement on real connections. A client that pings too often is sent the reason that gRPC clients recognize.</summary>
 public sealed class KeepAliveTests
 {
     [Theory]

@@ -7,7 +7,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Who gets in over TLS, who does not, and what the log is told.</summary>
+/// <summary>Tests which TLS clients are accepted, which are refused, and how refusals are logged.</summary>
 public sealed class TlsTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

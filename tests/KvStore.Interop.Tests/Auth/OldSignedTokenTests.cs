@@ -7,9 +7,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>
-/// What a signed token is still good for after a change of users: etcd checks its revision where keys are asked for, and nowhere else.
-/// </summary>
+/// <summary>Tests which calls accept a signed token after the users change. etcd checks the token's revision only for access to keys.</summary>
 public sealed class OldSignedTokenTests
 {
     private const string Outdated = "InvalidArgument: etcdserver: revision of auth store is old";

@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One script by etcdctl and by kvctl, at etcd and at this server: all must end with the same codes and print the same bytes, on both outputs.
-/// What etcdctl prints at etcd is known (<see cref="RecordedAnswers"/>); the other three pairs run, or two where kvctl at etcd would show nothing new.
+/// One script by etcdctl and by kvctl, at etcd and at this server: all must end with the same codes and print the same bytes, on both outputs. The
+/// output of etcdctl against etcd is recorded (<see cref="RecordedAnswers"/>); the other three pairs run, or two where kvctl at etcd would show
+/// nothing new.
 /// </summary>
 internal static class CtlComparison
 {
@@ -12,11 +13,11 @@ internal static class CtlComparison
     /// <param name="known">Where another answer is wanted than that of 3.5.</param>
     /// <param name="runAsync">Runs a script with a tool against a server, in a folder of its own.</param>
     /// <param name="isAlsoAtEtcd">Whether kvctl is run at etcd, too.</param>
-    /// <returns>What kvctl printed at this server.</returns>
+    /// <returns>The output of kvctl against this server.</returns>
     public static async Task<IReadOnlyList<ScriptStep>> RunAsync(string name, IReadOnlyList<KnownDifference> known, RunScript runAsync, bool isAlsoAtEtcd = true)
     {
         var script = ScriptLine.ReadAll(name + ".txt");
-        // What no server is asked for need not be asked twice.
+        // Lines that need no server do not have to run against both servers.
         var served = script.Where(line => !line.NeedsNoServer).ToList();
         using var folder = new TestFolder();
         var recorded = RecordedAnswers.OfAsync("Ctl/testdata/" + name, () => RunAsync(script, Checkout.Etcdctl, ToolStart.Always, Checkout.Etcd, "1"));

@@ -31,7 +31,7 @@ public sealed class CtlComparisonTests
         ours.Should().Contain(step => step.Title == "alarm list" && step.Result.Contains("alarm:NOSPACE", StringComparison.Ordinal));
     }
 
-    /// <summary>From a cluster without users to one with, and back: who may do what, and who hears what.</summary>
+    /// <summary>Enables authentication and disables it again, comparing each user's permissions and output.</summary>
     [Fact]
     public async Task ScriptOfUsers_ByBothToolsAgainstBothServers_PrintsTheSame()
     {

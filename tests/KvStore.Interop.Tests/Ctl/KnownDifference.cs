@@ -60,7 +60,7 @@ internal sealed partial class KnownDifference
     /// <summary>As outputs are kept: one char for each byte.</summary>
     private static string Bytes(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>What is expected here of a line whose answer in 3.5 is given.</summary>
+    /// <summary>Turns a line's output in 3.5 into the output expected here.</summary>
     public string Apply(ScriptStep step, string expected, bool isOurTool, bool isOurServer)
     {
         var applies = _who switch { "tool" => isOurTool, "server" => isOurServer, _ => isOurTool && isOurServer };

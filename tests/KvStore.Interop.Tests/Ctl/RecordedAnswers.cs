@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// What etcd's own tool prints of a script at etcd: neither changes any more, so it is kept beside the script, in NAME-answers.txt, and not asked
-/// in each run. KVSTORE_REWRITE=1 asks them and writes the file: after each change of a script.
+/// The recorded output of a script run by etcdctl against etcd. Neither program changes, so the output is kept beside the script in NAME-answers.txt.
+/// After changing a script, run with KVSTORE_REWRITE=1 to record it again.
 /// </summary>
 /// <remarks>
 /// A step begins with "> " and its command line, "! " where no server is asked for it. The lines of its answer follow, two blanks before

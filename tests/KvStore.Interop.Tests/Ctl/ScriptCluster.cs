@@ -10,9 +10,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Three members over mutual TLS for a script, and a fourth that it may start. Clusters that run at once have other addresses and so
-/// other ids; here they are chosen so that all else is the same: m1 to m3 stand in the order of their ids, all ids are as long as one
-/// another in every form, and m1 leads from the second term on.
+/// Three members over mutual TLS for a script, and a fourth that it may start. Clusters that run at once have other addresses and so other ids; here
+/// they are chosen so that all else is the same: m1 to m3 are sorted by id, all ids are as long as one another in every form, and m1 leads from the
+/// second term on.
 /// </summary>
 internal sealed partial class ScriptCluster : IDisposable
 {
@@ -67,7 +67,10 @@ internal sealed partial class ScriptCluster : IDisposable
         }
     }
 
-    /// <summary>What lines may name, each in braces: ids of members m1 to m3, client URLs e1 to e4 and peer URLs p1 to p4, h1 to h4 without a scheme.</summary>
+    /// <summary>
+    /// The placeholders that script lines may use in braces: ids of members m1 to m3, client URLs e1 to e4 and peer URLs p1 to p4, h1 to h4 without a
+    /// scheme.
+    /// </summary>
     public Dictionary<string, string> Names { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The flags of a line that says nothing of TLS.</summary>

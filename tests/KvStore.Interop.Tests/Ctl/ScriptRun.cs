@@ -4,11 +4,11 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Runs a script with one tool against one server and keeps what each line printed, without what chance decides.</summary>
-/// <param name="tool">What it is run with.</param>
+/// <summary>Runs a script with one tool against one server and keeps each line's output, without the random parts.</summary>
+/// <param name="tool">The tool that runs the script.</param>
 /// <param name="endpoint">The server's; empty for a script without a server.</param>
 /// <param name="folder">Where the tool runs: files that a script names are made there.</param>
-/// <param name="cluster">What lines may name beside the endpoint; null for one member in clear text.</param>
+/// <param name="cluster">The cluster that lines may refer to; null for one member in clear text.</param>
 internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string folder, ScriptCluster? cluster = null)
 {
     private static readonly string[] Formats = ["simple", "json", "fields", "table", "protobuf"];
@@ -49,7 +49,7 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
         _steps.Add(new ScriptStep(title, printed ?? "", line.NeedsNoServer, ran?.IsByKvctl ?? false) { IsLeftOut = printed is null });
     }
 
-    /// <summary>What a line does not say itself: where the server is, and how it is spoken to.</summary>
+    /// <summary>The flags for the endpoint and the connection, unless the line sets them itself.</summary>
     private IEnumerable<string> GlobalFlags(ScriptLine line)
     {
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints"))
@@ -103,7 +103,7 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
             return text;
         if (_line.Words.Contains("status"))
             text = Status().Replace(text, "<number>");
-        // A cell is as wide as the address, the number or the time that stands in it.
+        // A cell's width depends on the address, number or time in it.
         return Blanks().Replace(Rules().Replace(text, "â\u0094\u0080"), "â\u0094\u0082");
     }
 

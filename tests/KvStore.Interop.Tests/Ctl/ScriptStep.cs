@@ -9,7 +9,7 @@ internal sealed record ScriptStep(string Title, string Result, bool NeedsNoServe
     /// <summary>Ended well, or by the signal that ends what has no end.</summary>
     public bool IsDone => Result.StartsWith("exit 0\n", StringComparison.Ordinal) || Result.StartsWith("exit 143\n", StringComparison.Ordinal);
 
-    /// <summary>Its parts, each about one member, stand in an order that differs from cluster to cluster.</summary>
+    /// <summary>Whether the output has one part per member, in an order that differs between clusters.</summary>
     public bool IsInAnyOrder => Title.StartsWith("member ", StringComparison.Ordinal) || Title.StartsWith("endpoint health", StringComparison.Ordinal) || Title.Contains("--cluster", StringComparison.Ordinal);
 
     /// <summary>Where one run of a script answers otherwise than another, and no known difference says so.</summary>

@@ -20,12 +20,15 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
 
     private readonly HashSet<string> _tried = [];
 
-    /// <param name="line">What the words were made of.</param>
+    /// <param name="line">The script line that the words came from.</param>
     /// <param name="words">The command line.</param>
     /// <param name="input">Standard input.</param>
     /// <param name="folder">Where it runs.</param>
     /// <param name="isFirst">Whether it is the line's first format.</param>
-    /// <returns>What it printed, and whether kvctl did, started or called. Null where kvctl would be called for another tool, and nothing depends on it.</returns>
+    /// <returns>
+    /// The output, and whether it came from kvctl (as a process or a direct call). Null where kvctl would be called for another tool, and nothing
+    /// depends on it.
+    /// </returns>
     public async Task<(ToolProcess Process, bool IsByKvctl)?> RunAsync(ScriptLine line, string[] words, string input, string folder, bool isFirst)
     {
         var tried = _tried.Count;
@@ -45,7 +48,7 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     private async Task<ToolProcess> StartAsync(ScriptLine line, string[] words, string input, string folder)
     {
         var start = new ProcessStartInfo(program, words) { WorkingDirectory = folder };
-        // What protects memory that is being compiled into takes a tenth of a short program's time.
+        // Write-xor-execute protection of compiled code takes a tenth of a short program's run time.
         start.Environment["DOTNET_EnableWriteXorExecute"] = "0";
         foreach (var (name, value) in line.Variables)
             start.Environment[name] = value;

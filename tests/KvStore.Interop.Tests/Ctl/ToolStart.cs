@@ -14,6 +14,6 @@ internal enum ToolStart
     /// </summary>
     WhereNew,
 
-    /// <summary>What has to do with signals, terminals, variables, files, other programs, and the choice of certificates.</summary>
+    /// <summary>Only lines that involve signals, terminals, variables, files, other programs, or the choice of certificates.</summary>
     WhereNeeded,
 }

@@ -34,7 +34,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
 
     public RequestGenerator Keys { get; } = new(seed);
 
-    /// <summary>What makes the users there, and the switch on.</summary>
+    /// <summary>The requests that create the users and enable authentication.</summary>
     public static IEnumerable<RandomRequest> Beginning()
     {
         foreach (var user in Users)
@@ -47,7 +47,7 @@ internal sealed class AuthRequestGenerator(ulong seed)
             yield return LogIn(user, "p1");
     }
 
-    /// <summary>What lets authentication be switched on again after root was deleted while it was off.</summary>
+    /// <summary>The requests that recreate root, so that authentication can be enabled again after root was deleted.</summary>
     public static IEnumerable<RandomRequest> Restoring()
     {
         yield return new(Service + "UserAdd", new AuthUserAddRequest { Name = "root", Password = "p1" }, AuthUserAddResponse.Parser);

@@ -32,7 +32,7 @@ public sealed class DifferentialTests
         for (var i = 0; i < requests; i++)
         {
             var request = generator.Next();
-            // What a watcher that is still catching up finds would depend on the moment of the compaction.
+            // The events of a watcher that is still catching up would depend on the timing of the compaction.
             if (request.Message is CompactionRequest)
                 await watches.UntilCaughtUpAsync(generator.Revision);
             var (left, leftError) = await expected.AskAsync(request);

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// What clients seldom send: transactions at the limit of operations, requests at the limit of size, numbers that no enum has,
-/// leases at the limits of id and time, and the maintenance and cluster calls whose answers one member can give.
+/// Unusual requests: transactions at the limit of operations, requests at the limit of size, invalid enum values, leases at the limits of id and
+/// time, and the maintenance and cluster calls whose answers one member can give.
 /// </summary>
 internal sealed class EdgeRequests(Prng random)
 {

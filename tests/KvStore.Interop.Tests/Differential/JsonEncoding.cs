@@ -29,7 +29,7 @@ internal sealed class JsonEncoding(Prng random)
         text.Append('{').Append(Blank()).AppendJoin("," + Blank(), parts).Append(Blank()).Append('}');
     }
 
-    /// <summary>What has its default need not be said, and sometimes is; of a choice only what was chosen.</summary>
+    /// <summary>A field with its default value is written only sometimes. In a oneof, only the chosen field is written.</summary>
     private bool IsSaid(FieldDescriptor field, IMessage message)
     {
         if (field.HasPresence)

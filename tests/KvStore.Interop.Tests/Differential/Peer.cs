@@ -13,8 +13,8 @@ internal sealed class Peer(string endpoint) : IDisposable
     public GrpcChannel Channel { get; } = new("http://" + endpoint);
 
     /// <summary>The answer, or the status in its place.</summary>
-    /// <param name="request">What is asked.</param>
-    /// <param name="token">Of the caller in whose name; null for nobody's.</param>
+    /// <param name="request">The request to send.</param>
+    /// <param name="token">The caller's token; null for an anonymous call.</param>
     public async Task<(IMessage? Response, string Error)> AskAsync(RandomRequest request, string? token = null)
     {
         var headers = token is null ? Metadata.Empty : new Metadata();

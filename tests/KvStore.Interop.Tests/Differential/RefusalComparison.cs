@@ -17,7 +17,7 @@ internal static class RefusalComparison
 
     public static bool AreEqual(IMessage request, string expected, string actual) => expected == actual || Explanation(request, expected, actual) is not null;
 
-    /// <summary>The number of the difference by design; null when there is none.</summary>
+    /// <summary>The number of the intended difference, or null if no such difference applies.</summary>
     public static int? Explanation(IMessage request, string expected, string actual) =>
         IsOtherCauseOfTheSameTxn(request, expected, actual) ? 2
         : IsUnknownSort(request, actual) ? 3
@@ -61,7 +61,7 @@ internal static class RefusalComparison
     private static bool IsMaintenanceRefusal(IMessage request, string expected, string actual) =>
         request is HashKVRequest or HashRequest or DefragmentRequest or StatusRequest or SnapshotRequest && CodedAs(expected) == actual;
 
-    /// <summary>What stands for 3.5's words since 3.6; null for others.</summary>
+    /// <summary>The error that replaces this 3.5 error since 3.6; null for other errors.</summary>
     private static string? CodedAs(string refusal) => refusal switch
     {
         "Unknown: auth: permission denied" => "PermissionDenied: etcdserver: permission denied",

@@ -83,7 +83,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         var answer = Compare(request, left.Response, left.Error, right.Response, right.Error, where);
         if (Differences.Count == before && left.Error == right.Error && Form(request, left.Form) != Form(request, right.Form))
             Differences.Add(where, left.Form, right.Form);
-        // What was meant, and so what it did, is not known of a request that was spoiled.
+        // The meaning of a corrupted request is unknown, and so is its effect.
         return isSpoiled && request.Message is not (PutRequest or DeleteRangeRequest) ? null : answer;
     }
 
@@ -172,7 +172,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     private static bool IsUnknownSort(RandomRequest request, string expected, string actual) =>
         request.Message is RangeRequest && expected.Length == 0 && actual == "InvalidArgument: etcdserver: invalid sort option";
 
-    /// <summary>What may be spoiled: whatever comes of it, no server chooses an id, no lease expires, and etcd survives it.</summary>
+    /// <summary>Requests that are safe to corrupt: no server chooses an id, no lease expires, and etcd does not crash.</summary>
     private static bool IsHarmless(IMessage message) => message is RangeRequest or PutRequest or DeleteRangeRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest
         or LeaseKeepAliveRequest or MemberListRequest or AuthUserGetRequest or AuthUserListRequest or AuthRoleListRequest or AuthUserGrantRoleRequest or AuthStatusRequest;
 

@@ -7,8 +7,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A watch stream with several watchers that lives as long as the sequence. What it gets is kept per watcher: the events in their
-/// order (how they are grouped into responses is each server's own), and how the watcher began and ended.
+/// A watch stream with several watchers that lives as long as the sequence. Responses are recorded per watcher: the events in their order (how they
+/// are grouped into responses differs between servers), and how the watcher began and ended.
 /// </summary>
 internal sealed class WatchLog : IAsyncDisposable
 {

@@ -12,8 +12,8 @@ namespace KvStore.Interop.Tests;
 /// </summary>
 internal sealed class ComparedMessages(Witness witness)
 {
-    /// <param name="request">What both were asked.</param>
-    /// <param name="answer">What both answered, as <see cref="GatewayPeer"/> tells it.</param>
+    /// <param name="request">The request sent to both servers.</param>
+    /// <param name="answer">The answer of both servers, as <see cref="GatewayPeer"/> formats it.</param>
     public void Add(GatewayRequest request, string answer)
     {
         if (!answer.StartsWith("200", StringComparison.Ordinal) || !GatewayRoutes.All.TryGetValue(request.Path, out var method))

@@ -1,4 +1,4 @@
 namespace KvStore.Interop.Tests;
 
-/// <summary>What a gateway answered: the status, the headers that are compared, and the body as it came.</summary>
+/// <summary>A gateway's response: the status, the headers that are compared, and the raw body.</summary>
 internal sealed record GatewayAnswer(int Status, string Head, string Body);

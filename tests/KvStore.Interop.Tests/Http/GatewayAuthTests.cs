@@ -4,7 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Users and permissions over JSON beside etcd's: who is refused, with which status, and what a token opens.</summary>
+/// <summary>Compares authentication over JSON with etcd: which callers are refused, with which status, and which calls a token allows.</summary>
 public sealed class GatewayAuthTests
 {
     /// <summary>In base64 what is bytes: YQ== "a", Yg== "b". The token of the user named before the path is sent; "-" for none.</summary>

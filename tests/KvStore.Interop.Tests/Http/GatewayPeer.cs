@@ -65,7 +65,7 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     }
 
     /// <summary>
-    /// What only this server can name: itself (@self), the member it added last (@member), the leadership it gave last (@leader), the
+    /// Fills in server-specific placeholders: the server (@self), the member it added last (@member), the leadership it gave last (@leader), the
     /// version below its own (@down).
     /// </summary>
     private byte[] Named(byte[] body)

@@ -10,7 +10,7 @@ public sealed class GatewaySocketTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    /// <summary>What is sent, and how many messages come in turn. In base64: YQ== is "a".</summary>
+    /// <summary>The messages to send, each with its number of responses. In base64: YQ== is "a".</summary>
     private static readonly (string Path, (string Message, int Answers)[] Turns)[] Conversations =
     [
         ("/v3/watch",

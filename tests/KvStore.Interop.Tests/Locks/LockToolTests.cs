@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// `lock` and `elect` of etcdctl and of kvctl stand in one line: each waits for the other, prints what etcdctl prints and ends with
-/// its exit codes, on our server and on etcd.
+/// `lock` and `elect` of etcdctl and of kvctl share one queue. Each waits for the other, prints what etcdctl prints and ends with its exit codes, on
+/// our server and on etcd.
 /// </summary>
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>
 {
@@ -131,7 +131,7 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     private static Task<ProcessResult> RunAsync(string tool, ServerProcess member, params string[] arguments) =>
         ChildProcess.RunAsync(Program(tool), ["--endpoints", member.Endpoint, .. arguments]);
 
-    /// <summary>What was said but for the JSON lines of Go's client.</summary>
+    /// <summary>The standard error output, without the JSON lines of Go's client.</summary>
     private static string Said(ChildProcess child) => string.Concat(child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n"));
 
     /// <summary>The first lines of output, leases left out, once there are as many.</summary>

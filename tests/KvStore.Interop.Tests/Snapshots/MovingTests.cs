@@ -96,7 +96,7 @@ public sealed class MovingTests
                 (await client.Kv.RangeAsync(All())).Kvs.Where(pair => pair.Key.ToStringUtf8() != "after").Should().Equal(expected);
                 var hash = await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision });
                 hash.Hash.Should().Be((await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash);
-                // C11: who watched the former cluster learns that its revisions are gone.
+                // C11: a client that watched the former cluster learns that its revisions are gone.
                 var refused = (await Awaiting(() => client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision })).Should().ThrowExactlyAsync<Grpc.GrpcException>()).Which;
                 refused.Message.Should().Be("etcdserver: mvcc: required revision has been compacted");
             }

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>What testdata/rows.sh prints, row by row: with etcdctl at an etcd, which is kept (<see cref="RecordedAnswers"/>), and with kvctl at this server.</summary>
+/// <summary>
+/// The output of testdata/rows.sh, row by row: with etcdctl at an etcd, which is recorded (<see cref="RecordedAnswers"/>), and with kvctl at this
+/// server.
+/// </summary>
 public sealed class TerminalRuns : IAsyncLifetime
 {
     private const string Mark = "=== ";

@@ -14,7 +14,7 @@ public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<Ter
     [MemberData(nameof(Rows))]
     public void Row_IsAnsweredAsByEtcdctl(string row) => runs.Kvctl[row].Should().Be(WithoutPasswords(runs.Etcdctl[row]));
 
-    /// <summary>etcdctl asks before the terminal hides what is typed: who types at once sees it. kvctl must not show it.</summary>
+    /// <summary>etcdctl prompts before it turns off echo, so a password typed at once is visible. kvctl must not show the password.</summary>
     private static string WithoutPasswords(string screen) => Typed().Replace(screen, "$1");
 
     [GeneratedRegex("(?m)^((?:Type )?[Pp]assword of .*: )(?:secret|other)(?=\\r?$)")]

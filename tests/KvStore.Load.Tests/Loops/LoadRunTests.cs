@@ -91,7 +91,7 @@ public sealed class LoadRunTests : IDisposable
         result.UnansweredMicros.Should().Be(3_000_000);
     }
 
-    // What could not be sent while the server stalled is not sent later, and the latency is the call's own.
+    // Calls missed while the server stalled are not sent later. Latency is measured from the actual start of each call.
     [Fact]
     public async Task Run_WithSharedTurnsBehindAStall_LosesTheTurnsAndCountsLatencyFromTheCall()
     {
@@ -146,7 +146,7 @@ public sealed class LoadRunTests : IDisposable
 
         var run = new LoadRun(load, Plan(clients: 1) with { Total = long.MaxValue, FinishesCalls = true }).RunAsync(stop.Token);
         await called.Task;
-        // What was registered last is called first.
+        // Callbacks run in reverse order of registration.
         using var first = stop.Token.Register(() => answer.SetException(new GrpcException(StatusCode.Unavailable, "gone")));
         await stop.CancelAsync();
         var result = await run;

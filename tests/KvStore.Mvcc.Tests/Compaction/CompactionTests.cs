@@ -5,7 +5,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>What a compaction leaves, step by step; the seeded tests cover the combinations.</summary>
+/// <summary>Tests the data left by a compaction, step by step; the seeded tests cover the combinations.</summary>
 public sealed class CompactionTests
 {
     private readonly SilentTrace _trace = new();

@@ -52,11 +52,14 @@ internal sealed class KeyModel
     public List<Version> History(long from, long to) =>
         [.. _keys.Values.SelectMany(versions => versions).Where(v => v.Main >= from && v.Main <= to).OrderBy(v => v.Main).ThenBy(v => v.Sub)];
 
-    /// <summary>What was live before a change's revision; null where nothing was, and for a key created in that revision.</summary>
+    /// <summary>The version that was live before a change's revision. Null if the key did not exist or was created in that revision.</summary>
     public Version? Before(Version change) =>
         change.Created != change.Main && _keys[change.Key].LastOrDefault(v => v.Main < change.Main) is { IsDelete: false } live ? live : null;
 
-    /// <summary>What a compaction at r, run to its end, leaves: everything above r, the live version at r, the deletes at r, and what the same revision built on them.</summary>
+    /// <summary>
+    /// The versions left by a finished compaction at r: everything above r, the live version at r, the deletes at r, and versions that the same
+    /// revision built on them.
+    /// </summary>
     public List<Version> Survivors(long compacted)
     {
         var left = new List<Version>();
@@ -81,7 +84,7 @@ internal sealed class KeyModel
 
         public bool IsDelete => Count == 0;
 
-        /// <summary>What must be stored, encoded by the generated code, which shares nothing with ours.</summary>
+        /// <summary>The expected stored bytes, encoded by the generated code, which shares nothing with ours.</summary>
         public byte[] Stored() => _stored ??= Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Mvcc.KeyValue
         {
             Key = Google.Protobuf.ByteString.CopyFrom(Key),

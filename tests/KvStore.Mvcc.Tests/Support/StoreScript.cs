@@ -135,7 +135,7 @@ internal sealed class StoreScript
         for (var txns = 1 + _prng.Below(3); txns > 0; txns--)
         {
             changes.AddRange(Txn());
-            // A compaction is an entry like any other and stands in the middle of a batch.
+            // A compaction is an entry like any other and can be in the middle of a batch.
             if (_prng.Chance(1, 30))
                 ScheduleCompact();
         }

@@ -4,12 +4,12 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What the callers of one member were told; the first answer counts, as in PendingCalls.</summary>
+/// <summary>The replies to one member's callers; the first answer counts, as in PendingCalls.</summary>
 internal sealed class Answers : IReplies<Reply>
 {
     private readonly Dictionary<RequestId, Reply> _answers = [];
 
-    /// <summary>What a caller would do in the thread that answers it.</summary>
+    /// <summary>Runs a caller's code on the thread that delivers the reply.</summary>
     public Action<RequestId>? Completed { get; set; }
 
     public void Complete(RequestId request, in Reply reply)

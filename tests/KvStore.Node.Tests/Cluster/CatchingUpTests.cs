@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What a member that was away is sent: the entries that it misses, or the whole store.</summary>
+/// <summary>Tests whether a returning member is sent the missing entries or the whole store.</summary>
 public sealed class CatchingUpTests
 {
     /// <summary>So many that a rule in entries would not keep them, and few bytes.</summary>

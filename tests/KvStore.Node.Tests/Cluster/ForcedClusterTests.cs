@@ -42,7 +42,7 @@ public sealed class ForcedClusterTests
             AssertData(survivor);
         }
 
-        // C1: who was thought lost and comes back disturbs nobody.
+        // C1: a member that was thought lost does not disturb the cluster when it returns.
         var term = survivor.Status.Term;
         others[0].Start();
         cluster.Run(TimeSpan.FromSeconds(20));
@@ -50,9 +50,7 @@ public sealed class ForcedClusterTests
         survivor.Status.Term.Should().Be(term);
     }
 
-    /// <summary>
-    /// What the others would have had to agree to before this member goes is not agreed to: it begins alone, and whoever joins later has the same history.
-    /// </summary>
+    /// <summary>An uncommitted removal of the survivor is not applied. The survivor starts alone, and members that join later get the same history.</summary>
     [Theory]
     [InlineData(3)]
     [InlineData(2)]

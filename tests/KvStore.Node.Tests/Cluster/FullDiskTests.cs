@@ -5,7 +5,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A copy of the store takes as much space as the store changes: where there is none for it, the member serves on without it.</summary>
+/// <summary>A copy of the store needs more space as the store changes. If the disk is too full, the member keeps serving without the copy.</summary>
 public sealed class FullDiskTests
 {
     public enum Place

@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What one member accepts fits through everything that comes after: frames, logs, batches, snapshots.</summary>
+/// <summary>A request that one member accepts fits every later stage: peer messages, logs, batches and snapshots.</summary>
 public sealed class LargeRequestTests
 {
     [Fact]

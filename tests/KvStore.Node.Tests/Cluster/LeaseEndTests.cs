@@ -6,7 +6,7 @@ namespace KvStore.Node.Tests;
 
 public sealed class LeaseEndTests
 {
-    /// <summary>Whoever waits for the end of a lease (a lock, a session) gets on within a tenth of a second.</summary>
+    /// <summary>A client that waits for a lease to expire (a lock, a session) continues within a tenth of a second.</summary>
     [Fact]
     public void Leases_BeginningAtAnyTime_EndOnTime()
     {

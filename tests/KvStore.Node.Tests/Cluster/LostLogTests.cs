@@ -99,7 +99,7 @@ public sealed class LostLogTests
         cluster.Until(() => member.IsAlive && member.Status.IsLeader, "the member leads");
     }
 
-    /// <summary>What was acknowledged lay in the log alone: without it there is nothing to go on from.</summary>
+    /// <summary>The acknowledged writes were only in the log, so the member cannot start without it.</summary>
     [Fact]
     public void LogGone_StoreNeverFlushed_IsRefused()
     {

@@ -101,7 +101,9 @@ public sealed class MembershipTests
         cluster.AwaitOk(other, other.Put("a", "1"));
     }
 
-    /// <summary>C7: two members that may each be removed, but not both: whoever was asked, the second is checked after the first.</summary>
+    /// <summary>
+    /// C7: either of two members may be removed, but not both. The second removal is checked after the first, even if different members receive them.
+    /// </summary>
     [Fact]
     public void RemovalsAtOnceAtTwoFollowers_TheSecondIsJudgedByTheLeader()
     {
@@ -197,7 +199,7 @@ public sealed class MembershipTests
         follower.Status.Members.Should().HaveCount(6);
     }
 
-    /// <summary>What was asked for while another change was under way is checked against what that one made of the cluster.</summary>
+    /// <summary>A change that waited for an earlier change is checked against the resulting membership.</summary>
     [Fact]
     public void ChangeThatWaited_IsJudgedWhenItsTurnComes()
     {
@@ -270,7 +272,7 @@ public sealed class MembershipTests
         cluster.Await(member, member.Call((node, id) => node.TryAsk(
             id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = learner }))).Error;
 
-    /// <summary>A linearizable MemberList: who has the answer to a change, and then that of a read, sees the change.</summary>
+    /// <summary>A linearizable MemberList: a read that follows an acknowledged change sees the change.</summary>
     [Fact]
     public void Status_WhenAReadAfterAChangeIsAnswered_ShowsTheChange()
     {

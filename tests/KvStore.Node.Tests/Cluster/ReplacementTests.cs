@@ -143,7 +143,7 @@ public sealed class ReplacementTests
         cluster.Until(() => others[0].Status.IsRemoved, "the replaced one's knowledge");
     }
 
-    /// <summary>Whoever promotes the learner, and with whatever rpc: the voter it replaces goes with the same change.</summary>
+    /// <summary>Any promotion of the learner, by any RPC, removes the replaced voter in the same change.</summary>
     [Fact]
     public void PromotedByHand_ReplacesToo()
     {

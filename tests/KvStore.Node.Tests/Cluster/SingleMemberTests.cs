@@ -70,7 +70,7 @@ public sealed class SingleMemberTests
         var cluster = TestCluster.Found(1, seed: 2);
         var member = cluster.Leader();
         cluster.Until(() => member.Status.IsPublished, "publication");
-        // Whoever is served from now on finds the version: a client that asks for a downgrade first is not told that there is none.
+        // The cluster version is set before clients are served, so even an immediate downgrade request finds it.
         member.Status.ClusterVersion.Should().NotBeEmpty();
         var self = member.Status.Members.Should().ContainSingle().Which;
         (self.Name, self.ClientUrls[0], self.PeerUrls[0]).Should().Be(("m0", "http://m0:2379", "http://m0:2380"));

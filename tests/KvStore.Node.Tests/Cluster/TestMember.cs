@@ -140,7 +140,7 @@ internal sealed class TestMember
 
     public RequestId Read() => Call(static (node, id) => node.TryAsk(id, NodeRequest.ReadIndex));
 
-    /// <summary>The value of a key in what is published here; null where there is none.</summary>
+    /// <summary>The value of a key in this member's published state; null if the key is missing.</summary>
     public string? Get(string key)
     {
         using var view = Node!.OpenView();

@@ -273,7 +273,7 @@ public sealed class ThreeMemberTests
         }
 
         cluster.Network.Faults = NetworkFaults.None;
-        // What is late may still be a forwarded proposal.
+        // A delayed message may still carry a forwarded proposal.
         cluster.Run(TimeSpan.FromSeconds(10));
         cluster.UntilConverged();
         var done = asked.Where(put => put.Answers.TryGet(put.Request, out var reply) && reply.Error is null).ToList();

@@ -4,7 +4,7 @@ namespace KvStore.Node.Tests;
 
 public sealed class MembershipCodecTests
 {
-    /// <summary>What a client asks for is cast to what the log stores.</summary>
+    /// <summary>The kind in a client's request is cast to the kind that the log stores.</summary>
     [Fact]
     public void KindsOfRequests_AreTheStoredOnes() =>
         Enum.GetValues<MembershipRequestKind>().Select(static kind => (kind.ToString(), (int)kind))

@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C7 and etcd's strict-reconfig-check, as a table: who is started, who answers, what is asked.</summary>
+/// <summary>C7 and etcd's strict-reconfig-check, as a table: the started members, the responding members and the requested change.</summary>
 public sealed class MembershipRulesTests
 {
     private static readonly NodeOptions _strict = new() { DataDirectory = "x" };

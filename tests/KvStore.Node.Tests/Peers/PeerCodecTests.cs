@@ -40,8 +40,8 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// Members of two releases meet in a rolling upgrade: whoever changes a frame's layout raises the version of the peer protocol
-    /// (<c>PeerHandshake.ProtocolVersion</c>), so that they refuse each other in words instead of reading each other wrongly.
+    /// Members of two releases meet in a rolling upgrade. If you change a message's layout, raise the version of the peer protocol
+    /// (<c>PeerHandshake.ProtocolVersion</c>). The members then refuse each other with a clear error instead of misreading messages.
     /// </summary>
     [Fact]
     public void Frames_OfVersionTwo_HaveTheseBytes()

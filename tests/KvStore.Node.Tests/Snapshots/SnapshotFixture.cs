@@ -49,7 +49,7 @@ internal static class SnapshotFixture
 
     public static SnapshotSource Open(byte[] file) => SnapshotSource.Open(new MemoryFile(file), "test");
 
-    /// <summary>What a start of a member does with a store.</summary>
+    /// <summary>Opens a store as a starting member does.</summary>
     public static Applier Start(IOrderedStore store) => new(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
 
     /// <summary>The keys that are there, with their leases.</summary>

@@ -6,8 +6,8 @@ using KeyValue = KvStore.Protocol.Mvcc.KeyValue;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// One change as it happened. What it replaced is the live version it found; the previous one, for prev_kv, is what was live
-/// before its revision, and nothing for a key created in it.
+/// One recorded change. The replaced version was live just before the change. The previous version, for prev_kv, was live before the change's
+/// revision; a key created in that revision has no previous version.
 /// </summary>
 internal sealed class ModelItem
 {

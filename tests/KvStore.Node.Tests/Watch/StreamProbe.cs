@@ -39,7 +39,7 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         Unflushed = 0;
     }
 
-    /// <summary>Reads the next response; null when there is none.</summary>
+    /// <summary>Reads the next response; null when no response is waiting.</summary>
     public WatchResponse? TryRead()
     {
         if (!_frames.TryDequeue(out var frame))

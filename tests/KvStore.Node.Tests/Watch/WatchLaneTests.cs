@@ -290,7 +290,7 @@ public sealed class WatchLaneTests
         (stream.Waiting, stream.Flushes, other.Flushes).Should().Be((10, before + 1, ofOther));
     }
 
-    // Whoever waits for a flush would wait for ever: frames of history and answers to requests for progress are made after the messages.
+    // History and progress responses are produced after the lane handles its messages. They must be flushed too, or the client would wait forever.
     [Fact]
     public void WhatIsSentBehindTheMessages_IsFlushedToo()
     {

@@ -167,7 +167,7 @@ internal sealed class WatchRandomRun
 
     private void CloseStream(StreamProbe stream)
     {
-        // What still waits is lost with the connection; clients resume from what they have read.
+        // Unread responses are lost with the connection. Clients resume after the last response they read.
         _fixture.Post(WatchMessage.CloseStream(stream.Id));
         _streams.Remove(stream);
         foreach (var (place, judge) in _judges.Where(pair => pair.Key.Stream == stream).ToList())

@@ -3,7 +3,7 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What one client may expect of its watcher, checked response by response against everything that ever happened.</summary>
+/// <summary>Checks each response of one watcher against the full history of changes.</summary>
 internal sealed class WatcherChecker(
     string key, string end, long start, WatchFilters filters, bool previous, bool progress, bool fragment)
 {

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>What the real disk adds to the contract: rights, reserved space, the sync hook.</summary>
+/// <summary>Tests the real disk's features beyond the contract: permissions, reserved space and the sync hook.</summary>
 public sealed class OsFileSystemTests : IDisposable
 {
     private readonly TestFolder _folder = new();

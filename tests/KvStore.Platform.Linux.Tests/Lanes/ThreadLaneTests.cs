@@ -44,7 +44,7 @@ public sealed class ThreadLaneTests
         seen.Messages.Should().Equal(1, 2, 3);
     }
 
-    /// <summary>Who asks again from within, as the Apply lane does while it is full, must not nest.</summary>
+    /// <summary>A callback that schedules itself again, as the Apply lane does while it is full, must not nest.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(500)]
@@ -71,7 +71,7 @@ public sealed class ThreadLaneTests
         nested.Should().Be(0);
     }
 
-    /// <summary>What a start does beside itself: an error comes to who waits, each time.</summary>
+    /// <summary>Background work during startup: its error is thrown each time a caller waits for it.</summary>
     [Fact]
     public void Beside_WorkThatFails_FailsWhoWaits()
     {
@@ -465,7 +465,7 @@ public sealed class ThreadLaneTests
         }
     }
 
-    /// <summary>Passes everything on, and counts whoever comes in while it does.</summary>
+    /// <summary>Forwards every message, and counts overlapping calls.</summary>
     private sealed class Stage(ILane<(int Poster, int Number)> next) : ILaneHandler<(int Poster, int Number)>
     {
         private int _inside;

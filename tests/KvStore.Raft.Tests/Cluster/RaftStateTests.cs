@@ -2,12 +2,12 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>What a member makes of what it finds on its disks.</summary>
+/// <summary>Tests how a starting member handles the state on its disks.</summary>
 public sealed class RaftStateTests
 {
     private static readonly Membership Three = Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
 
-    // R10, judged at start: the log ends before what the hard state says was committed.
+    // R10, checked at start: the log ends before the commit index in the hard state.
     [Fact]
     public void Start_LogShorterThanTheCommitIndex_IsQuarantinedWithTheReason()
     {

@@ -61,7 +61,7 @@ internal sealed class TestMember
 
     public IReadOnlyList<LogEntry> DiskEntries => _diskEntries;
 
-    /// <summary>Takes one Ready: messages that may go at once are returned, everything else is queued. Null when there is none.</summary>
+    /// <summary>Takes one Ready: messages that may go at once are returned, everything else is queued. Null when no Ready is pending.</summary>
     public Ready? TakeReady(Action<RaftMessage> send)
     {
         if (!Core.TryTakeReady(out var ready))

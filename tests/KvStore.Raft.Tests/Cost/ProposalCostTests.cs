@@ -3,7 +3,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>The hot path, measured in what can be measured exactly: bytes allocated per proposal. Time is printed, not judged.</summary>
+/// <summary>Measures the hot path in bytes allocated per proposal, which is exact. Time is printed, not checked.</summary>
 public sealed class ProposalCostTests(ITestOutputHelper output)
 {
     private const int Batch = 2_000;

@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>The promises of raft (paper, figure 3), judged from outside by what members show.</summary>
+/// <summary>Checks raft's guarantees (paper, figure 3) against the members' visible state.</summary>
 internal sealed class SafetyChecker
 {
     private readonly Dictionary<Term, MemberId> _leaders = [];

@@ -36,7 +36,7 @@ public sealed class RaftLogTests
         model.Count.Should().BeGreaterThan(10_000);
     }
 
-    // What was handed out as memory stays what it was, whatever happens to the log (messages may be sent late and twice).
+    // A returned slice stays unchanged when the log changes, because messages may be sent late or twice.
     [Fact]
     public void Slice_ThenTruncateAndAppend_KeepsItsEntries()
     {

@@ -41,7 +41,7 @@ public sealed class AuthClusterTests
 
         foreach (var channel in channels)
         {
-            // What only the leader answers is checked there, in the name of the caller of this member.
+            // The leader checks forwarded calls with the identity of the original caller.
             (await KeepAliveAsync(channel, 7)).Should().Be(Denied);
             (await KeepAliveAsync(channel, 8)).Should().Be("OK");
             (await RefusalAsync(channel, "/etcdserverpb.Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 7, Keys = true }, token: null)).Should().Be(Denied);

@@ -37,14 +37,14 @@ public sealed class CertificateRotationTests
         foreach (var name in cluster.Members.Select(member => member.Name).Append("client"))
         {
             Replace(Now(name + ".crt"), await File.ReadAllTextAsync(Next(name + ".crt")));
-            // Whoever connects between the two files is served with those before.
+            // A client that connects before the key file is replaced too is served with the old certificate and key.
             await AssertAllServeAsync(cluster, before);
             Replace(Now(name + ".key"), await File.ReadAllTextAsync(Next(name + ".key")));
         }
 
         await AssertAllServeAsync(cluster);
         await load.UntilAcknowledgedAsync(200, Patience);
-        // From here on a client trusts the new authority alone: who is served has seen a new certificate.
+        // From here on, clients trust only the new CA. A successful call proves that the member uses a new certificate.
         Replace(Now("ca.crt"), await File.ReadAllTextAsync(Next("ca.crt")));
         await AssertAllServeAsync(cluster);
         await load.UntilAcknowledgedAsync(200, Patience);
@@ -52,7 +52,7 @@ public sealed class CertificateRotationTests
 
         foreach (var member in cluster.Members)
         {
-            // Who still has the old authority's certificate is refused by all.
+            // Every member refuses a client that still has a certificate from the old CA.
             using var late = new GrpcChannel(TlsCluster.Url(member), new GrpcChannelOptions { Tls = cluster.ClientTls(before) });
             await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
         }

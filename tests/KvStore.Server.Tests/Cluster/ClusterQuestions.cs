@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What tests ask a cluster: who leads, what a key holds, whether all members hold the same.</summary>
+/// <summary>Queries for tests: the current leader, the value of a key, and whether all members have the same data.</summary>
 internal static class ClusterQuestions
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);

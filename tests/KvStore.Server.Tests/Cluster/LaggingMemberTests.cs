@@ -51,7 +51,7 @@ public sealed class LaggingMemberTests : IDisposable
 
         late.Start();
         await UntilSaidReadyAsync();
-        // What its own disk has, without a word to the others.
+        // A serializable read uses the member's own data, without contacting other members.
         (await AskAsync(late, "range", new { key = "AA==", serializable = true })).Should().BeGreaterThanOrEqualTo(written.Max());
     }
 

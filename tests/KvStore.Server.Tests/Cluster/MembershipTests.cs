@@ -6,7 +6,7 @@ namespace KvStore.Server.Tests;
 /// <summary>Members that come, fall behind, lose their disk and go.</summary>
 public sealed class MembershipTests
 {
-    /// <summary>A short log, so that whoever is away for a moment needs a snapshot.</summary>
+    /// <summary>A short log, so that a member that is away for a moment needs a snapshot.</summary>
     private static readonly string[] ShortLog = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
@@ -80,7 +80,7 @@ public sealed class MembershipTests
         await load.StopAsync();
         await cluster.AssertHoldsAsync(load.Acknowledged);
 
-        // What it was is in its log: a restart asks nobody.
+        // The membership is in the joiner's log, so it restarts without asking other members.
         await joiner.KillAsync();
         joiner.Start();
         await joiner.UntilReadyAsync();

@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Who has no certificate, or one of a stranger's authority, is refused, and the log says why.</summary>
+/// <summary>A caller with no certificate, or with one from an unknown CA, is refused. The log says why.</summary>
 public sealed class RefusalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

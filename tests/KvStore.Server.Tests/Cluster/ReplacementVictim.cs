@@ -1,6 +1,6 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>Who is killed while a member is replaced.</summary>
+/// <summary>The process to kill while a member is replaced.</summary>
 internal enum ReplacementVictim
 {
     Command,

@@ -9,7 +9,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member that starts serves clients when it can answer them, and not before: whoever finds it earlier goes to the next one.</summary>
+/// <summary>A starting member accepts clients only once it can answer them. Clients that arrive earlier try the next member.</summary>
 public sealed class StartingMemberTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -39,7 +39,7 @@ public sealed class StartingMemberTests
         }
     }
 
-    /// <summary>Without a quorum there is nothing to serve; whoever watches over the member sees why, and a signal ends it.</summary>
+    /// <summary>Without a quorum the member serves no clients. Its health endpoint shows why, and a signal stops it.</summary>
     [Fact]
     public async Task MemberWithoutALeader_RefusesConnectionsShowsItsHealthAndStops()
     {

@@ -62,7 +62,7 @@ internal sealed class TlsCluster : IDisposable
         return joiner;
     }
 
-    /// <summary>A member that is none any more: its process goes on to its own end, or to that of the cluster.</summary>
+    /// <summary>Drops a removed member from the list. Its process runs until it exits or the cluster is disposed.</summary>
     public void Retire(ServerProcess member)
     {
         Members = [.. Members.Where(other => other != member)];

@@ -48,7 +48,7 @@ public sealed class AddressFlagTests
         refusal.Message.Should().Be("--discovery-endpoints: endpoint \"http://a..b:2379\" is not a host with a port");
     }
 
-    /// <summary>What the start would do with a path: the system's limit is for the whole of it.</summary>
+    /// <summary>Binds the socket as startup does. The system's length limit applies to the full path.</summary>
     [Fact]
     public void ListenersSocket_WithAPathTooLongForTheSystem_IsRefused()
     {

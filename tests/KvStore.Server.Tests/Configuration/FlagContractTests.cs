@@ -46,7 +46,7 @@ public sealed class FlagContractTests : IDisposable
         _ => "new",
     };
 
-    /// <summary>A token alone, or a service without one, is refused whoever names it.</summary>
+    /// <summary>The discovery token and endpoints must be set together, wherever the settings come from.</summary>
     private static Dictionary<string, string> Variables(ServerFlag flag, string value)
     {
         var variables = new Dictionary<string, string>(StringComparer.Ordinal);

@@ -27,7 +27,7 @@ public sealed class FormerDataDirectoryTests : IDisposable
             Invoking(() => Read(path)).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Contain($"this member's data is in {_folder.Combine(former)},");
     }
 
-    /// <summary>Whoever has moved them is not asked again.</summary>
+    /// <summary>Once the operator has moved the data, the old directory no longer causes an error.</summary>
     [Fact]
     public void DataInBothPlaces_TheOneInTheFileCounts()
     {

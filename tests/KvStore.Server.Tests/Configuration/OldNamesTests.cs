@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What manifests written for etcd 3.5 and 3.6 pass is understood, with one line that says what it became.</summary>
+/// <summary>Flags from manifests for etcd 3.5 and 3.6 are accepted, with one log line that names the replacement.</summary>
 public sealed partial class OldNamesTests
 {
     [Fact]

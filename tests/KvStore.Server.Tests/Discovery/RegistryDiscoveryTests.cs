@@ -33,7 +33,7 @@ public sealed class RegistryDiscoveryTests
             var list = await client.Cluster.ListAsync(new MemberListRequest());
             list.Members.Select(member => member.Name).Order(StringComparer.Ordinal).Should().Equal("m1", "m2", "m3");
 
-            // What each wrote is what etcd's members write.
+            // Each member registers in the same format as etcd's members.
             var written = await registry.Kv.GetRangeAsync(KeyRange.Prefix(Folder + "members/"));
             written.Entries.Select(entry => $"{entry.Key} {entry.Value}").Order(StringComparer.Ordinal).Should().Equal(
                 list.Members.Select(member => $"{Folder}members/{member.ID:x} {member.Name}={member.PeerURLs[0]}").Order(StringComparer.Ordinal));
@@ -43,7 +43,7 @@ public sealed class RegistryDiscoveryTests
             members[3].Process.ExitCode.Should().Be(1);
             members[3].Process.Errors.Should().Contain("failed to join discovery cluster (discovery: cluster is full)");
 
-            // Who has data asks nobody.
+            // A member that already has data does not contact the discovery service.
             await service.KillAsync();
             await members[1].KillAsync();
             members[1].Start();

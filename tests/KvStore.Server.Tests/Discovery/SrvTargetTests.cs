@@ -4,7 +4,7 @@ using Serilog;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What stands in a zone is not this program's choice: a record that names no address is passed over.</summary>
+/// <summary>A DNS zone can contain anything, so records without a usable address are skipped.</summary>
 public sealed class SrvTargetTests
 {
     /// <summary>An empty target says that there is no such service (RFC 2782).</summary>

@@ -45,7 +45,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
         var line = member.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains("too many connections; new ones are closed", StringComparison.Ordinal)).Which;
         line.Should().Contain("\"open-files-limit\":1024");
 
-        // Those who left made room.
+        // The closed connections freed file descriptors for new clients.
         using var limit = new CancellationTokenSource(Patience);
         while (true)
         {

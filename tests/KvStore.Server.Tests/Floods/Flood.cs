@@ -1,7 +1,7 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>What a hostile connection says.</summary>
-/// <param name="Frames">How many turns each connection says, over all its lives.</param>
+/// <summary>The traffic of a hostile connection.</summary>
+/// <param name="Frames">How many turns each connection sends, across reconnects.</param>
 /// <param name="MicrosPerFrameMax">Processor time of the server for each, at most: some times what was measured, far from what a machine notices.</param>
 /// <param name="Say">The bytes of a turn, counted from the greeting of the connection.</param>
 /// <param name="Fills">Whether it makes the member hold memory, so that the next flood would not find it as it was.</param>

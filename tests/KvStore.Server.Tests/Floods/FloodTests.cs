@@ -5,15 +5,15 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Hostile clients against a real process, on thirty connections at once. Goal: an honest client beside them is answered all the
-/// time, memory and processor time stay within a bound, and when the flood is over the processor is idle again. What each costs is printed.
+/// Hostile clients against a real process, on thirty connections at once. Goal: an honest client beside them is answered all the time, memory and
+/// processor time stay within a bound, and when the flood is over the processor is idle again. The cost of each flood is printed.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember shared) : IClassFixture<SharedFloodedMember>
 {
     private const int Connections = 30;
 
-    /// <summary>What one connection writes at once.</summary>
+    /// <summary>The size of one write on a connection.</summary>
     private const int PartBytes = 16 * 1024;
 
     /// <summary>
@@ -22,13 +22,13 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     /// </summary>
     private const long GrownBytesMax = 512L << 20;
 
-    /// <summary>Where nothing is to stay: 62 MiB were seen. What is too much shows at 350 bytes a frame.</summary>
+    /// <summary>The limit for floods that should leave nothing in memory; 62 MiB were measured. It detects a leak of 350 bytes per frame.</summary>
     private const long GrownBytesOfDroppedMax = 150L << 20;
 
     /// <summary>Processor time in a quarter of a second.</summary>
     private static readonly TimeSpan IdleMax = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>What etcd's clients give a call.</summary>
+    /// <summary>The call timeout of etcd's clients.</summary>
     private static readonly TimeSpan _slowestCallMax = TimeSpan.FromSeconds(5);
 
     public static TheoryData<string> Names => [.. Floods.All.Keys];

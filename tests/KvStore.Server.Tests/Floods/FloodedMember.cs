@@ -42,8 +42,8 @@ internal sealed class FloodedMember : IDisposable
     public static byte[] RangeOfKey { get; } = new RangeRequest { Key = Bytes("key") }.ToByteArray();
 
     /// <summary>
-    /// Runs a flood; beside it an honest client calls again and again, on a thread that no flood can starve, and some times more while
-    /// what the flood left is held. What both took.
+    /// Runs a flood while a normal client calls repeatedly, on a thread that the flood cannot starve. The client makes a few more calls while the
+    /// member still holds the flood's leftovers. Returns the measurements of the flood and the client.
     /// </summary>
     public async Task<Toll> MeasureAsync(ITestOutputHelper output, string name, Func<Task<long>> flood)
     {

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Connections that never finish their TLS handshake, on the ports of clients and of peers: who has a certificate gets in beside them, they
-/// are closed when their time is over, and what they cost is bounded.
+/// Floods the client and peer ports with connections that never finish their TLS handshake. Callers with a certificate still connect. The stalled
+/// connections time out, and their cost is bounded.
 /// </summary>
 public sealed class HandshakeFloodTests(ITestOutputHelper output)
 {
@@ -16,7 +16,7 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     /// <summary>Beyond a member that just started. 40 MiB were seen.</summary>
     private const long GrownBytesMax = 256L << 20;
 
-    /// <summary>What a member holds open besides connections changes by a few.</summary>
+    /// <summary>The number of a member's descriptors that are not connections varies slightly.</summary>
     private const int OtherDescriptors = 20;
 
     /// <summary>A handshake has ten seconds.</summary>

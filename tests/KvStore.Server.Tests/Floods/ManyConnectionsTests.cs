@@ -19,8 +19,8 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     private const int Besides = 2500;
 
     /// <summary>
-    /// What a connection with its HTTP/2 state may cost: measured 30 to 40 KiB resident, of which windows and buffers are on demand.
-    /// Twice that, since when the collector runs is its own business.
+    /// The memory limit for a connection with its HTTP/2 state. Measured: 30 to 40 KiB resident, with windows and buffers allocated on demand. The
+    /// limit is twice that, because the timing of garbage collection varies.
     /// </summary>
     private const long BytesPerConnection = 80 * 1024;
 

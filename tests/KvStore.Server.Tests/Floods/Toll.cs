@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What a flood cost.</summary>
+/// <summary>The cost of a flood.</summary>
 /// <param name="Frames">How many frames it sent.</param>
 /// <param name="GrownBytes">Resident memory at its highest, beyond what was held before.</param>
 /// <param name="Processor">Processor time of the server.</param>

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What is etcd's is told from what is ours, also where etcd was started on ours by mistake.</summary>
+/// <summary>The server distinguishes etcd's data from its own, even if etcd was started on a KvStore directory by mistake.</summary>
 public sealed class EtcdDataTests : IDisposable
 {
     private readonly TestFolder _folder = new();

@@ -24,7 +24,7 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         using var http = new HttpClient();
         (await http.GetAsync(new Uri(plain + "/health"))).StatusCode.Should().Be(HttpStatusCode.OK);
         (await PostAsync(http, plain + "/v3/maintenance/status")).StatusCode.Should().Be(HttpStatusCode.OK);
-        // The gRPC port hangs up on HTTP/1.1, the HTTP port knows no gRPC.
+        // The gRPC port closes HTTP/1.1 connections, and the HTTP port does not serve gRPC.
         await Awaiting(() => http.GetAsync(new Uri($"http://{member.Endpoint}/health"))).Should().ThrowExactlyAsync<HttpRequestException>();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
         await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions());

@@ -190,7 +190,7 @@ public sealed class MetricsTests
         await UntilAsync(http, member, page => page["etcd_debugging_mvcc_slow_watcher_total"] == 1 && page["etcd_debugging_mvcc_pending_events_total"] > 0);
     }
 
-    /// <summary>What is no message ends a stream, and is counted.</summary>
+    /// <summary>An invalid message ends the stream and is counted.</summary>
     [Fact]
     public async Task Stream_OfSomethingElseThanMessages_IsCounted()
     {

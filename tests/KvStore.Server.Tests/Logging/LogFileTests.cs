@@ -31,7 +31,7 @@ public sealed class LogFileTests : IDisposable
             File.GetUnixFileMode(_folder.Combine("a.log")).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
-    /// <summary>A line that finds no room is lost, as the queue before it has it; the end of the process is in order.</summary>
+    /// <summary>A full disk drops lines, as a full log queue does. The process still shuts down cleanly.</summary>
     [Fact]
     public void FullDisk_LosesLines_AndEndsInOrder()
     {

@@ -57,7 +57,7 @@ public sealed class FlagEffectTests
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"revision\":\"8\"");
     }
 
-    /// <summary>What the flags of connections say is seen in the frames of one: how many streams, when the server pings, and who pings too often.</summary>
+    /// <summary>Checks the connection flags in the HTTP/2 frames: the stream limit, the server's pings, and the limit on client pings.</summary>
     [Fact]
     public async Task Connections_AreKeptAsTheFlagsSay()
     {

@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What an operator sees when a member cannot start: one record that names the flag or the file, the exit code, and no stack trace.</summary>
+/// <summary>Tests the output of a member that cannot start: one record that names the flag or the file, the exit code, and no stack trace.</summary>
 public sealed class StartRefusalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

@@ -14,7 +14,7 @@ public sealed class AppliedVoters
     private IReadOnlyCollection<Member> _latest = [];
     private LogIndex _latestAt;
 
-    /// <summary>What any member says of the cluster, at any time.</summary>
+    /// <summary>Records the newest member list. Accepts the status of any member, at any time.</summary>
     public void Learn(NodeStatus status)
     {
         if (status.AppliedIndex >= _latestAt)

@@ -3,9 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What clients asked and heard. Every reply carries the position in the one order of writes at which it is true, so
-/// linearizability is two cheap questions: is the value right for that position, and does no call that began after
-/// another had ended have an earlier position.
+/// The history of client requests and replies. Every reply carries the position in the one order of writes at which it is true, so linearizability is
+/// two cheap questions: is the value right for that position, and does no call that began after another had ended have an earlier position.
 /// </summary>
 public sealed class ClientHistory
 {
@@ -40,7 +39,7 @@ public sealed class ClientHistory
             Refused++;
     }
 
-    /// <summary>A committed write, told once per index by whoever applies it first.</summary>
+    /// <summary>A committed write, recorded once per index, when the first member applies it.</summary>
     public void OnWrite(LogIndex index, int key, ulong value)
     {
         if (!_written.Add((index, value)))

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What one member has durably in its log, kept by watching its Log lane. It outlives the member's processes: a crash takes what
-/// was not synced, and the checkers ask here whether an acknowledged entry is where it must be.
+/// The durable entries of one member's log, tracked by watching its Log lane. It outlives the member's processes. A crash drops unsynced entries. The
+/// checkers ask here whether an acknowledged entry is where it must be.
 /// </summary>
 public sealed class DurableLog
 {

@@ -87,7 +87,7 @@ public sealed class EventHistory(SimulatedWorld world)
         world.Fail($"the {(isDelete ? "delete" : "put")} of {key} at revision {revision} was acknowledged, and never happened");
     }
 
-    /// <summary>What a member shows as of a revision is the state of that revision, neither older nor newer nor mixed.</summary>
+    /// <summary>Checks that a member's view at a revision is exactly the state of that revision.</summary>
     public void MustEqual(MvccView view, Revision at, string who)
     {
         if (at > Known)

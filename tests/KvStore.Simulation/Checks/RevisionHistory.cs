@@ -3,10 +3,10 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What clients of whole members asked and heard. The revisions in the replies order the writes, so linearizability needs no
-/// search: (1) no call that began after another had ended is answered as of an earlier revision, and a write comes after it;
-/// (2) a revision belongs to one write and a written value to one revision; (3) whoever saw a key at a revision saw its last
-/// write up to there, deletes too, among all writes that anybody ever heard of; (4) what was acknowledged has happened.
+/// The history of client requests and replies for whole members. The revisions in the replies order the writes, so linearizability needs no search:
+/// (1) no call that began after another had ended is answered as of an earlier revision, and a write comes after it; (2) a revision belongs to one
+/// write and a written value to one revision; (3) a client that saw a key at a revision saw its last write up to there, deletes too, among all writes
+/// that any client observed; (4) every acknowledged write has happened.
 /// </summary>
 public sealed class RevisionHistory
 {

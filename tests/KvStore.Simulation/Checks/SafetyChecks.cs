@@ -3,7 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What must hold at every moment of every run, seen from outside the members: one leader per term; one entry per index, once
+/// The invariants that must hold at every moment of every run, seen from outside the members: one leader per term; one entry per index, once
 /// committed; equal state at equal index; nothing applied that a quorum does not have on disk; nothing committed taken back.
 /// </summary>
 public sealed class SafetyChecks
@@ -40,7 +40,7 @@ public sealed class SafetyChecks
             _world.Fail($"member {member} applies another entry at {entry.Index}: term {entry.Term}, first was {_committed[entry.Index].Term}");
     }
 
-    /// <summary>D4, M15: whoever hears of an entry may rely on it after any crash.</summary>
+    /// <summary>D4, M15: once an entry is visible, it must survive any crash.</summary>
     private void MustBeOnAQuorum(MemberId member, in LogEntry entry)
     {
         var holders = 0;

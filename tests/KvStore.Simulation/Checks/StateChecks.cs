@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// M3, R1 of whole members: one leader per term; the same state at the same applied index on whoever gets there, in whatever
-/// batches and lives; revisions never go back within a life.
+/// M3, R1 of whole members: one leader per term; the same state at the same applied index on every member, regardless of batches and restarts;
+/// revisions never go back while a process runs.
 /// </summary>
 public sealed class StateChecks
 {

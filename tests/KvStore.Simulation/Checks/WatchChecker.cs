@@ -6,8 +6,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What the client of one watcher may expect over all the streams and members it had it on, response by response: no gap, no
-/// reorder, no duplicate, no revision split, nothing before its start, prev_kv right, progress true (W1 to W5).
+/// Checks each response of one watcher, across all its streams and members: no gap, no reorder, no duplicate, no revision split, nothing before its
+/// start, prev_kv right, progress true (W1 to W5).
 /// </summary>
 public sealed class WatchChecker(SimulatedWorld world, EventHistory history, string name, string key, string end, WatchFilters filters, bool wantsPrevious)
 {
@@ -31,7 +31,7 @@ public sealed class WatchChecker(SimulatedWorld world, EventHistory history, str
     /// <summary>A watcher in the past or in the future instead of from now on.</summary>
     public void StartAt(Revision start) => Next = start;
 
-    /// <summary>A stream was lost. What came of a revision whose fragments did not all come, comes again.</summary>
+    /// <summary>A stream was lost. A revision whose fragments arrived only in part is sent again in full.</summary>
     public void Interrupt()
     {
         _isWithinFragments = false;

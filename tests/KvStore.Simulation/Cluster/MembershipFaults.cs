@@ -73,7 +73,7 @@ internal sealed class MembershipFaults(NodeRun run)
         {
             if (member is not { IsUp: true, Node: { } node })
                 continue;
-            // What the leader promotes by itself, it does at any time.
+            // The leader may promote a learner automatically at any time.
             if (node.Status.Members.Any(static info => info is { IsLearner: true, AutoPromote: true } || info.Stage != MemberStage.Settled))
                 LastChange = World.Now;
             // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the vote of who goes.

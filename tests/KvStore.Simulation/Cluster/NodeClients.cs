@@ -44,7 +44,7 @@ internal sealed class NodeClients(NodeRun run)
             History.Forget(request);
     }
 
-    /// <summary>What a member shows of every key, at the end.</summary>
+    /// <summary>Reads every key from a member at the end of the run.</summary>
     public void ObserveAll(NodeMember member)
     {
         using var view = member.Node!.OpenView();
@@ -152,7 +152,7 @@ internal sealed class NodeClients(NodeRun run)
         Propose(node, request, ClientCalls.LeaseGrant(request, lease, ttlSeconds));
     }
 
-    /// <summary>Answered by a leader only, whoever that is: a client would be sent on to it.</summary>
+    /// <summary>Only the current leader answers a keep-alive. A real client's call would be forwarded to it.</summary>
     private void KeepAlive(NodeMember member)
     {
         if (_nextLease == 0)

@@ -153,7 +153,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.World.After(_run.World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(5)), Start);
     }
 
-    /// <summary>There is room for a few more bytes, until some time later.</summary>
+    /// <summary>Leaves only a little free space on the disk for a while.</summary>
     public void FillDisk(TimeSpan until)
     {
         _run.World.Sometimes("fault: disk full");

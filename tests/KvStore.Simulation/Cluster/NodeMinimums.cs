@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What a hundred seeds of whole members do at least: every fault, and every rare path that answers one. About a quarter of what
-/// seeds do in the mean, so that chance alone never fails it and a fault that got lost always does.
+/// The minimum count of every fault and rare recovery path in a hundred seeds of whole members. Each is about a quarter of the average, so chance
+/// alone never fails the check, but a fault that no longer occurs does.
 /// </summary>
 public static class NodeMinimums
 {

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What stands in a member list as its address: a good one, one that nobody can dial, or both. The services refuse the latter, but lists that an older
-/// version wrote hold them.
+/// A member's addresses in a member list: a valid one, one that cannot be dialled, or both. The services refuse invalid addresses, but lists written
+/// by an older version contain them.
 /// </summary>
 internal static class OddAddresses
 {

@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>What a call of the disk does instead of its work.</summary>
+/// <summary>The fault to inject into a disk call.</summary>
 public enum DiskFault
 {
     None = 0,

@@ -1,4 +1,4 @@
 namespace KvStore.Simulation;
 
-/// <summary>What a name stands for: a file's content or a directory.</summary>
+/// <summary>The target of a directory entry: a file's content or a directory.</summary>
 internal abstract class DiskNode;

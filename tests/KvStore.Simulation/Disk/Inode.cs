@@ -43,7 +43,7 @@ internal sealed class Inode : DiskNode
         _unsynced.Clear();
     }
 
-    /// <summary>What was synced, as it was written: without the bits that turned since.</summary>
+    /// <summary>Copies the synced data as it was written, without later bit flips.</summary>
     public Inode CopyOfDurable()
     {
         var copy = new Inode();

@@ -82,7 +82,7 @@ public sealed class SimulatedDisk : IFileSystem
         LosePowerIn(_root, loss);
     }
 
-    /// <summary>What would be there if all power were lost now, nothing un-synced survived and no bit had turned; this disk stays as it is.</summary>
+    /// <summary>Copies the disk as a power loss would leave it, without unsynced data or bit flips. This disk is unchanged.</summary>
     public SimulatedDisk CopyOfDurable()
     {
         var copy = new SimulatedDisk(new Prng(0));

@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>What came of the losses of a leader.</summary>
+/// <summary>Measurements of the elections that follow the loss of a leader.</summary>
 public sealed class ElectionFigures
 {
     /// <summary>From the loss until another member led; one for each loss.</summary>

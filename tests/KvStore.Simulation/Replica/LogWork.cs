@@ -3,7 +3,7 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>What the Log lane of a replica is told.</summary>
+/// <summary>A message to a replica's Log lane.</summary>
 internal abstract record LogWork
 {
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark? Mark) : LogWork;

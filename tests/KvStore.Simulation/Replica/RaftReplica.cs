@@ -75,7 +75,7 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
 
     public bool TryPost(ReplicaMessage message) => _consensus.TryPost(message);
 
-    /// <summary>The inbox has room for what the replica's own lanes say; only clients and peers are refused.</summary>
+    /// <summary>Posts a message from the replica's own lanes, retrying while the inbox is full. Only clients and peers are refused.</summary>
     public void MustPost(ReplicaMessage message)
     {
         if (!_consensus.TryPost(message))

@@ -16,7 +16,7 @@ internal sealed class RegisterState
 
     public Term AppliedTerm { get; private set; }
 
-    /// <summary>What founders begin with: the common first entry that nobody ever sends is applied.</summary>
+    /// <summary>The initial state of founding members. Their common first entry, which is never sent, is already applied.</summary>
     public static RegisterState Founding() => new() { Applied = new LogIndex(1), AppliedTerm = new Term(1) };
 
     /// <summary>Depends on every entry up to <see cref="Applied"/> and on nothing else.</summary>

@@ -3,7 +3,7 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>What the Consensus lane of a replica is told.</summary>
+/// <summary>A message to a replica's Consensus lane.</summary>
 internal abstract record ReplicaMessage
 {
     public sealed record Tick : ReplicaMessage;

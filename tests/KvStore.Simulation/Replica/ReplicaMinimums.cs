@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>What a hundred seeds of consensus, log and disk do at least.</summary>
+/// <summary>The minimum coverage of a hundred seeds of consensus, log and disk.</summary>
 public static class ReplicaMinimums
 {
     private const int AnsweredPerSeed = 500;

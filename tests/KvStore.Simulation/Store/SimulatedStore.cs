@@ -61,7 +61,7 @@ public sealed class SimulatedStore : IOrderedStore
         _provider.AddCheckpoint(directory, picture);
     }
 
-    /// <summary>Closes the store. What was at risk stays at risk: the interface promises durability by <see cref="Flush"/> alone.</summary>
+    /// <summary>Closes the store. Unflushed writes can still be lost: the interface promises durability by <see cref="Flush"/> alone.</summary>
     public void Dispose()
     {
         if (_ended)
@@ -70,7 +70,7 @@ public sealed class SimulatedStore : IOrderedStore
         _files.OpenedBy = null;
     }
 
-    /// <summary>The process that had the store open is gone; whoever still holds this object must not reach the files.</summary>
+    /// <summary>The process that had the store open is gone; code that still holds this object must not reach the files.</summary>
     internal void End() => _ended = true;
 
     private SortedBytes? Current()

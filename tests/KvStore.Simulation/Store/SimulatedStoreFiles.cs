@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What one directory holds: the durable picture and the pictures after each batch at risk, oldest first. Outlives the open
-/// store, as files outlive a process.
+/// The contents of one directory: the durable state, and the state after each unflushed batch, oldest first. Outlives the open store, as files
+/// outlive a process.
 /// </summary>
 internal sealed class SimulatedStoreFiles
 {

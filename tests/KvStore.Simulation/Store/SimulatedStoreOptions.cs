@@ -8,6 +8,6 @@ public sealed record SimulatedStoreOptions
     /// </summary>
     public int UnflushedBatchesMax { get; init; } = 256;
 
-    /// <summary>Called before the call does anything. What it throws is what the caller sees: a crash, or a storage failure that changed nothing.</summary>
+    /// <summary>Called before the call does anything. Its exception reaches the caller: a crash, or a storage failure that changed nothing.</summary>
     public Action<StoreCall>? BeforeCall { get; set; }
 }

@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>What a network does to frames, in frames of a thousand.</summary>
+/// <summary>The rates of network faults, per thousand messages.</summary>
 public sealed record NetworkFaults
 {
     public static readonly NetworkFaults None = new();

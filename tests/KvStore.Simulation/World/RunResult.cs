@@ -1,6 +1,6 @@
 namespace KvStore.Simulation;
 
-/// <summary>What came of a run. <see cref="Failure"/> is null when all was well.</summary>
+/// <summary>The result of a run. <see cref="Failure"/> is null when the run passed.</summary>
 public sealed record RunResult(
     ulong Seed, string? Failure, uint TranscriptHash, long Events, int Terms, int Committed, long Asked, long Answered, int Crashes, IReadOnlyDictionary<string, long> Reached)
 {

@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What many seeds did together, and whether that was enough (C18): a set of seeds that never breaks a disk, or answers nobody,
-/// passes by doing nothing.
+/// The combined coverage of many seeds, and whether it is enough (C18). Without this check, seeds that never break a disk or answer a call would
+/// pass.
 /// </summary>
 /// <param name="minimums">By path: the least number of times it is taken in a hundred seeds.</param>
 /// <param name="answeredPerSeed">The least number of calls answered, in the mean of the seeds.</param>
@@ -23,7 +23,7 @@ public sealed class SeedReport(IReadOnlyDictionary<string, int> minimums, int an
 
     public IReadOnlyDictionary<string, long> Reached => _reached;
 
-    /// <summary>What was done too rarely, a line each; nothing for a handful of seeds.</summary>
+    /// <summary>One line for each minimum that was missed. Empty if too few seeds ran.</summary>
     public IReadOnlyList<string> Shortfalls
     {
         get

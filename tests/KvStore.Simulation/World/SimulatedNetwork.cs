@@ -172,8 +172,8 @@ public sealed class SimulatedNetwork
         }
 
         /// <summary>
-        /// As the real transport: who was removed is refused; who is not known yet names its addresses, and is answered there. A member
-        /// that lags behind knows no other way to a leader which came after it.
+        /// Like the real transport, refuses removed members and answers unknown members at the addresses they give. A lagging member has no other way
+        /// to reach a leader that joined later.
         /// </summary>
         public bool Admits(MemberId sender)
         {

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One life of a member's process: its clock, its pauses, its end. What was scheduled for a process that has ended does not
-/// happen. A storage failure or a simulated crash ends the process, as in production; a broken invariant fails the run.
+/// One life of a member's process: its clock, its pauses, its end. Work scheduled for a process that has ended does not run. A storage failure or a
+/// simulated crash ends the process, as in production; a broken invariant fails the run.
 /// </summary>
 public sealed class SimulatedProcess
 {

@@ -4,8 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// What happened in a run, as a running hash and, when asked for, as lines. Two runs of one seed must have the same hash: that is
-/// what makes a seed worth keeping.
+/// The events of a run, as a running hash and optionally as lines. Two runs of one seed must have the same hash, so that the seed reproduces the run.
 /// </summary>
 public sealed class Transcript
 {

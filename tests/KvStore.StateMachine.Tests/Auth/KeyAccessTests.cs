@@ -6,7 +6,7 @@ using Type = KvStore.Protocol.Auth.Permission.Types.Type;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>What a caller may do with keys, at apply.</summary>
+/// <summary>Tests a caller's key permissions at apply.</summary>
 public sealed class KeyAccessTests : IDisposable
 {
     private readonly AuthMachine _state = new();
@@ -89,7 +89,7 @@ public sealed class KeyAccessTests : IDisposable
             foreach (var txn in new[] { Success(op), Failure(op), Success(Nested(Success(op))), Failure(Nested(Failure(op))), Success(Nested(Success(Nested(Failure(op))))) })
             {
                 var together = _state.Refusal("alice", CommandKind.Txn, txn);
-                // What else is wrong with an operation on the way not taken is never found out.
+                // Other errors of an operation in the branch not taken are never detected.
                 (together == EtcdErrors.PermissionDenied).Should().Be(alone == EtcdErrors.PermissionDenied);
             }
         }
@@ -119,7 +119,7 @@ public sealed class KeyAccessTests : IDisposable
         _state.Machine.RangeDone("a/", "a0").Count.Should().Be(before);
     }
 
-    /// <summary>Method: keys come and go, by everybody, and rights change; whoever asks is answered as if each key were asked about.</summary>
+    /// <summary>All users add and delete keys while permissions change. Each caller must get the same answer as if every key were checked separately.</summary>
     [Fact]
     public void LeaseWrite_IsAsThatOfEveryKey_WhateverWasAskedBefore()
     {

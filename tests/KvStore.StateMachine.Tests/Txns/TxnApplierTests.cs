@@ -67,7 +67,7 @@ public sealed class TxnApplierTests : IDisposable
     [InlineData(0, null)]
     public void RangeWithin_ARevisionThatCannotBeRead_FailsTheWholeTxn(long revision, string? refusal)
     {
-        // M4, M7: refused before the put that stands in front of it; on members that do not answer too.
+        // M4, M7: the range is refused before the preceding put is applied, also on members that send no reply.
         _machine.Put("a", "1");
         _machine.Compact(2);
         var range = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision } };

@@ -4,7 +4,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Testing;
 
-/// <summary>What every ordered store must do. Run on the real one and on the simulated one, so that the simulator does not lie.</summary>
+/// <summary>The behaviour required of every ordered store. Run on the real and the simulated store, so that the simulator stays accurate.</summary>
 public abstract class OrderedStoreContract
 {
     protected abstract IOrderedStoreProvider Provider { get; }

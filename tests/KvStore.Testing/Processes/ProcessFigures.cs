@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Testing;
 
-/// <summary>What the kernel says that a process holds and has used.</summary>
+/// <summary>The resource usage of a process, as the kernel reports it.</summary>
 /// <param name="ResidentBytes">Memory it holds.</param>
 /// <param name="Processor">Processor time since its start, all threads, in the kernel and outside.</param>
 /// <param name="Descriptors">Open files and sockets.</param>

@@ -1,4 +1,4 @@
 namespace KvStore.Testing;
 
-/// <summary>What a program left behind.</summary>
+/// <summary>The exit code and output of a finished program.</summary>
 public sealed record ProcessResult(int ExitCode, string Output, string Errors);

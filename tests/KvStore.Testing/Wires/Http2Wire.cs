@@ -7,8 +7,8 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A client that speaks HTTP/2 frame by frame, to send what no client library would, and to hold many connections cheaply. What is sent
-/// after the server has hung up is lost without a word: being hung up on is what most of its users expect.
+/// A client that speaks HTTP/2 frame by frame, to send what no client library would, and to hold many connections cheaply. Data sent after the server
+/// closes the connection is silently dropped, because most tests expect the close.
 /// </summary>
 public sealed class Http2Wire : IDisposable
 {
@@ -194,7 +194,7 @@ public sealed class Http2Wire : IDisposable
         }
         catch (SocketException)
         {
-            // hung up on already
+            // The server has already closed the connection.
         }
     }
 

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>What may be unusual or wrong with a certificate. Not all of it is a reason to refuse one: the table of Go's verdicts says which.</summary>
+/// <summary>Ways in which a certificate can be unusual or invalid. The table of Go's verdicts says which of them cause a refusal.</summary>
 internal static class Faults
 {
     private const string BasicConstraints = "2.5.29.19";

@@ -231,7 +231,7 @@ internal sealed class MembersMix
         await LogInAsync();
     }
 
-    /// <summary>Two of three voters are left: whoever is asked lets none of them go, and no voter come.</summary>
+    /// <summary>Two of three voters are left. Every member refuses to remove either of them or to add a voter.</summary>
     private async Task AskUnhealthyAsync()
     {
         await UntilRefusedAsync("etcdserver: unhealthy cluster");

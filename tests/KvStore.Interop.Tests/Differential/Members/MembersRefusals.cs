@@ -9,13 +9,13 @@ internal static class MembersRefusals
     /// <summary>Since 3.6 a cluster with a member down grows while a quorum of the larger one is there.</summary>
     public const int GrowsWithAMemberDown = 32;
 
-    /// <summary>What is checked only once the cluster is healthy enough.</summary>
+    /// <summary>Refusals from checks that run only after the cluster's health check has passed.</summary>
     private static readonly string[] LaterRefusals =
         ["FailedPrecondition: etcdserver: too many learner members in cluster", "FailedPrecondition: etcdserver: Peer URLs already exists"];
 
     private const string NotForLearners = "etcdserver: rpc not supported for learner";
 
-    /// <summary>The number of the difference by design; null when there is none.</summary>
+    /// <summary>The number of the intended difference, or null if no such difference applies.</summary>
     public static int? Explanation(IMessage request, string expected, string actual, bool isAVoterDown)
     {
         if (expected == "Unavailable: " + NotForLearners && actual == "FailedPrecondition: " + NotForLearners)

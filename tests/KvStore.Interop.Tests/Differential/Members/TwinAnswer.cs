@@ -2,7 +2,7 @@ using Google.Protobuf;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>What both sides answered: a response each, or the refusal as "code: text" (empty: granted).</summary>
+/// <summary>The answers of both sides: a response each, or the refusal as "code: text" (empty: granted).</summary>
 internal sealed record TwinAnswer(IMessage?[] Responses, string[] Errors)
 {
     /// <summary>By both.</summary>

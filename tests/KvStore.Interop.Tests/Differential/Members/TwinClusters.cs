@@ -40,7 +40,7 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     /// <summary>Of root on one side; null while nobody is asked for one.</summary>
     public Func<int, string?> RootToken { get; set; } = _ => null;
 
-    /// <summary>What was done last, for the words of a failure.</summary>
+    /// <summary>The last action, for failure messages.</summary>
     public string LastAsked { get; set; } = "the start";
 
     /// <summary>Elections that nobody asked for, and that were answered by moving the leaders back together.</summary>

@@ -5,7 +5,7 @@ namespace KvStore.Interop.Tests;
 /// <summary>One member of etcd's cluster and the one of ours that has its name: started, killed and asked together. 0 is etcd.</summary>
 internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDisposable
 {
-    /// <summary>What both ids are exchanged for.</summary>
+    /// <summary>The number that replaces this member's id on both sides.</summary>
     public ulong Number { get; } = number;
 
     public string Name => Processes[0].Name;

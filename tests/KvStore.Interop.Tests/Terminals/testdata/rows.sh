@@ -1,5 +1,5 @@
 #!/bin/bash
-# What a tool does on a terminal, in pipes, at signals and with closed outputs. TerminalTests runs this once with etcdctl and once with kvctl, each at a
+# Exercises a tool on a terminal, in pipes, at signals and with closed outputs. TerminalTests runs this once with etcdctl and once with kvctl, each at a
 # server of its own that begins empty, and compares what each row prints. ETCDCTL_ENDPOINTS says where the server is.
 #
 # usage: rows.sh TOOL FOLDER
