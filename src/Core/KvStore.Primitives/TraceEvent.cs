@@ -4,7 +4,11 @@ namespace KvStore.Primitives;
 /// An event in Core. Core does not log: these events feed the golden transcripts, the structured logs and the metrics. Each
 /// <see cref="TraceKind"/> documents the meaning of its numbers.
 /// </summary>
-public readonly record struct TraceEvent(TraceKind Kind, ulong A = 0, ulong B = 0, ulong C = 0, string? Detail = null);
+public readonly record struct TraceEvent(TraceKind Kind, ulong A = 0, ulong B = 0, ulong C = 0, string? Detail = null)
+{
+    /// <summary>Bytes that belong to the event. Valid only while the event is emitted.</summary>
+    public ReadOnlyMemory<byte> Data { get; init; }
+}
 
 /// <summary>The kinds of events that Core emits, and the meaning of their numbers (A, B, C).</summary>
 public enum TraceKind
@@ -74,7 +78,7 @@ public enum TraceKind
     /// <summary>The lane starts to apply entries, or continues after a commit. The time of the next entry is measured from here.</summary>
     ApplyStarted,
 
-    /// <summary>A = kind of the entry's command (0: none), B = 1 if the command succeeded, 0 if it was refused.</summary>
+    /// <summary>A = kind of the entry's command (0: none), B = 1 if the command succeeded, 0 if it was refused. Data is the command.</summary>
     EntryApplied,
 
     /// <summary>A = consistent index now on disk.</summary>

@@ -78,6 +78,11 @@ public sealed class EtcdLineTests : ILogEventSink
             await poll.WaitForNextTickAsync(patience.Token);
         }
 
-        member.Process.Errors.Should().Contain("\"apply request took too long\"");
+        using var range = new StringContent("""{"key":"Yg=="}""");
+        using var found = await http.PostAsync(new Uri($"http://{member.Endpoint}/v3/kv/range"), range, patience.Token);
+        await member.TerminateAsync();
+        var slow = member.Process.Errors.Split('\n').Where(line => line.Contains("\"apply request took too long\"", StringComparison.Ordinal)).ToList();
+        slow.Should().ContainMatch("""*"put:<key:\"a\" >"*""");
+        slow.Should().ContainMatch("""*"key:\"b\" "*""").Which.Should().Contain("\"read-only range \"");
     }
 }

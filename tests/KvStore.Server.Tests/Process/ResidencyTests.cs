@@ -45,18 +45,21 @@ public sealed class ResidencyTests
     [InlineData("1us", true)]
     [InlineData("0s", false)]
     [InlineData("1h", false)]
-    public async Task SlowCall_IsLogged_WithoutWhatItAsked(string limit, bool isLogged)
+    public async Task SlowCall_IsLogged_WithItsKeyAndWithoutItsValue(string limit, bool isLogged)
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--warning-unary-request-duration", limit);
         member.Start();
         await member.UntilReadyAsync();
 
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "put", "a-secret-key", "a-secret-value"])).ExitCode.Should().Be(0);
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "put", "a-key", "a-secret-value"])).ExitCode.Should().Be(0);
         await member.TerminateAsync();
 
         member.Process.Errors.Contains("\"msg\":\"request stats\"", StringComparison.Ordinal).Should().Be(isLogged);
         member.Process.Errors.Contains("\"response type\":\"/etcdserverpb.KV/Put\"", StringComparison.Ordinal).Should().Be(isLogged);
+        member.Process.Errors.Contains("""
+            "request content":"key:\"a-key\" value_size:14 "
+            """, StringComparison.Ordinal).Should().Be(isLogged);
         member.Process.Errors.Should().NotContain("a-secret");
     }
 }

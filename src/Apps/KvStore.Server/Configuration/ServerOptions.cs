@@ -259,7 +259,7 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<TimeSpan> DowngradeCheckTimeFlag = Cluster.Duration("downgrade-check-time", "5s", "How often to check for a downgrade.", inert: "the leader sees a downgrade at its next heartbeat");
 
-    public static readonly ServerFlag<TimeSpan> WarningApplyDurationFlag = Logging.Duration("warning-apply-duration", "100ms", "Log a warning if applying a batch takes longer than this.");
+    public static readonly ServerFlag<TimeSpan> WarningApplyDurationFlag = Logging.Duration("warning-apply-duration", "100ms", "Log a warning if a read, a command or a write to the store takes longer than this.");
     public TimeSpan SlowApplyWarning { get; } = Settings.Get(WarningApplyDurationFlag);
 
     public static readonly ServerFlag<TimeSpan> WarningUnaryRequestDurationFlag = Logging.Duration("warning-unary-request-duration", "300ms", "Log a warning if a unary request takes longer than this. 0s: never.");

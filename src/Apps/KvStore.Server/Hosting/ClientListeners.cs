@@ -34,7 +34,6 @@ internal sealed class ClientListeners : IAsyncDisposable
         _sockets = sockets;
         _descriptors = descriptors;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
-        var slowCalls = new SlowCalls(options.SlowCallWarning, TimeProvider.System, logger);
         _middleware = new GrpcMiddleware(services.Table, new GrpcMiddlewareOptions
         {
             ReceiveBytesMax = options.RequestBytesMax + NodeSetup.ReceiveSlackBytes,
@@ -47,7 +46,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             OnFinished = (call, status) =>
             {
                 calls.OnFinished(call, status);
-                slowCalls.OnFinished(call, status);
+                metrics.Slow.OnFinished(call, status);
             },
             OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         });

@@ -62,7 +62,7 @@ internal sealed class KvServer : IAsyncDisposable
         _ending = ending;
         _sockets = new ListenSockets(options.SharesPorts);
         _descriptors = DescriptorBudget.Of(logger);
-        _metrics = new MetricsExposition(options);
+        _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger));
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         _apiOptions = new ApiOptions
         {
@@ -147,10 +147,9 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
-        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System);
+        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
-        _metrics.OnSlowWrite = took => _logger.Warn("apply request took too long", ("took", took), ("expected-duration", _options.SlowApplyWarning));
         if (_options.Maintenance.ForcesNewCluster)
             _logger.Warn("--force-new-cluster: removing all other members; remove this flag before the next start");
         if (_options.QuotaBytes < 0)

@@ -17,12 +17,15 @@ internal sealed class ApplyTimes(TimeProvider time)
     /// <summary>Starts the time of the next command.</summary>
     public void Begin() => _last = time.GetTimestamp();
 
-    public void OnApplied(CommandKind kind, bool isDone)
+    /// <summary>Returns how long the command took.</summary>
+    public TimeSpan OnApplied(CommandKind kind, bool isDone)
     {
         var now = time.GetTimestamp();
+        var took = time.GetElapsedTime(_last, now);
         if (kind != CommandKind.None)
-            _times.GetOrAdd((kind, isDone), static key => new Histogram(Family, Seconds, $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\"")).Observe(time.GetElapsedTime(_last, now));
+            _times.GetOrAdd((kind, isDone), static key => new Histogram(Family, Seconds, $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\"")).Observe(took);
         _last = now;
+        return took;
     }
 
     public void WriteTo(PrometheusText text)

@@ -7,7 +7,7 @@ using KvStore.PeerTransport;
 namespace KvStore.Server;
 
 /// <summary>Writes the page of /metrics, from the metrics of files, stores, lanes, calls and the process.</summary>
-internal sealed class MetricsExposition(ServerOptions options)
+internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow)
 {
     /// <summary>As in etcd, a longer sync is logged.</summary>
     private static readonly TimeSpan SlowSync = TimeSpan.FromSeconds(1);
@@ -34,10 +34,8 @@ internal sealed class MetricsExposition(ServerOptions options)
     ];
 
     private readonly ScrapeCounts _scrapes = new();
-    private long _slowWrites;
 
-    /// <summary>Called after each write of an applied batch that took longer than --warning-apply-duration.</summary>
-    public Action<TimeSpan>? OnSlowWrite { get; set; }
+    public SlowRequests Slow => slow;
 
     /// <summary>Called after each sync that took longer than <see cref="SlowSync"/>.</summary>
     public Action<TimeSpan>? OnSlowSync { get; set; }
@@ -72,10 +70,7 @@ internal sealed class MetricsExposition(ServerOptions options)
     {
         _backendCommit.Observe(took);
         _backendWrite.Observe(took);
-        if (took <= options.SlowApplyWarning)
-            return;
-        Interlocked.Increment(ref _slowWrites);
-        OnSlowWrite?.Invoke(took);
+        slow.OnStoreWritten(took);
     }
 
     /// <param name="services">The member's own metrics.</param>
@@ -99,7 +94,7 @@ internal sealed class MetricsExposition(ServerOptions options)
         text.Family("etcd_server_feature_enabled");
         foreach (var gate in FeatureGates.All)
             text.Sample("etcd_server_feature_enabled", $"name=\"{gate.Name}\",stage=\"{(gate.IsBeta ? "BETA" : "ALPHA")}\"", options.Gates.IsEnabled(gate.Name) ? 1 : 0);
-        text.Only("etcd_server_slow_apply_total", Interlocked.Read(ref _slowWrites));
+        text.Only("etcd_server_slow_apply_total", slow.SlowApplies);
         text.Only("etcd_server_quota_backend_bytes", options.QuotaBytes);
         text.Only("etcd_server_version", 1, $"server_version=\"{HelpText.ApiVersion}\"");
         text.Only("etcd_server_go_version", 1, PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription));

@@ -29,6 +29,9 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     private long _leasesExpired;
     private long _snapshotsToInstall;
 
+    /// <summary>Called with the time and the bytes of each applied command.</summary>
+    public Action<TimeSpan, ReadOnlyMemory<byte>>? OnApplied { get; init; }
+
     public void Emit(in TraceEvent traceEvent)
     {
         switch (traceEvent.Kind)
@@ -40,7 +43,8 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
                 _applied.Begin();
                 break;
             case TraceKind.EntryApplied:
-                _applied.OnApplied((CommandKind)traceEvent.A, traceEvent.B != 0);
+                var took = _applied.OnApplied((CommandKind)traceEvent.A, traceEvent.B != 0);
+                OnApplied?.Invoke(took, traceEvent.Data);
                 break;
             case TraceKind.LeaseGranted:
                 _leaseSeconds.Observe((double)traceEvent.B);

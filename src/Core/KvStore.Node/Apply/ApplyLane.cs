@@ -161,7 +161,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     {
         var entry = MembershipCodec.OrNothing(committed);
         var reply = _applier.Apply(entry, _now);
-        _trace.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0));
+        var command = entry.Kind == LogEntryKind.Command ? entry.Data : default;
+        _trace.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0) { Data = command });
         _last = new AppliedState(entry.Index, entry.Term);
         _pendingEntries++;
         _bytesSinceTick += entry.CostBytes;

@@ -1,0 +1,64 @@
+using System.Globalization;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Logs slow requests with etcd's two lines, and names their keys. Any thread.</summary>
+/// <param name="applyLimit">--warning-apply-duration: for reads, commands, and writes to the store.</param>
+/// <param name="callLimit">--warning-unary-request-duration: for whole calls. Zero: off.</param>
+/// <param name="time">The clock.</param>
+/// <param name="logger">The member's log.</param>
+internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, TimeProvider time, ILogger logger)
+{
+    private long _slowApplies;
+
+    /// <summary>How many reads, commands and writes to the store took longer than their limit.</summary>
+    public long SlowApplies => Interlocked.Read(ref _slowApplies);
+
+    public void OnFinished(GrpcCall call, GrpcStatus status)
+    {
+        if (call.Method.Shape != RpcShape.Unary)
+            return;
+        var took = call.Elapsed;
+        if (took > applyLimit && ReadPrefix(call) is { } prefix)
+            WarnOfApply(took, prefix, TextOf(call), string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}"));
+        if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested)
+            return;
+        logger.Warn("request stats", ("start time", time.GetUtcNow() - took), ("time spent", took), ("expected-duration", callLimit),
+            ("remote", call.RemoteEndPoint?.ToString()), ("response type", call.Method.Path), ("response code", status.Code.ToString()),
+            ("response size", call.AnswerBytes), ("request content", TextOf(call)));
+    }
+
+    public void OnApplied(TimeSpan took, ReadOnlyMemory<byte> command)
+    {
+        if (took > applyLimit)
+            WarnOfApply(took, "", RequestText.OfCommand(command.Span), "");
+    }
+
+    /// <summary>A write to the store has the changes of many commands, so it names none.</summary>
+    public void OnStoreWritten(TimeSpan took) => OnApplied(took, default);
+
+    private void WarnOfApply(TimeSpan took, string prefix, string request, string response)
+    {
+        Interlocked.Increment(ref _slowApplies);
+        logger.Warn("apply request took too long", ("took", took), ("expected-duration", applyLimit), ("prefix", prefix), ("request", request), ("response", response));
+    }
+
+    /// <summary>etcd's words for a read; null for other calls.</summary>
+    private static string? ReadPrefix(GrpcCall call) => call.Method.Path switch
+    {
+        "/etcdserverpb.KV/Range" => "read-only range ",
+        "/etcdserverpb.KV/Txn" when TxnFields.TryRead(call.Request, out var txn) && TxnClassification.IsReadOnly(txn) => "read-only txn ",
+        _ => null,
+    };
+
+    private static string TextOf(GrpcCall call)
+    {
+        var kv = RpcReflection.Descriptor.Services.Single(static service => service.Name == "KV");
+        return call.Method.Service == kv.FullName ? RequestText.Of(kv.FindMethodByName(call.Method.Name).InputType, call.Request) : "";
+    }
+}
