@@ -38,7 +38,7 @@ internal static class DifferencesPage
     }
 
     private static void AppendRows(MarkdownPage page, RowTable differences) =>
-        page.Table(["About", "etcd", "KvStore", "Why", "No."], differences.Keys.Select(number => (string[])[.. differences.Facts(number), differences.Evidence(number), number]));
+        page.Table(["About", "etcd", "KvStore", "What you gain", "No."], differences.Keys.Select(number => (string[])[.. differences.Facts(number), differences.Evidence(number), number]));
 
     private static void AppendFlags(MarkdownPage page)
     {
