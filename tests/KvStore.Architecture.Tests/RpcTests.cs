@@ -12,7 +12,7 @@ using KvStore.Protocol.Memberships;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Every rpc of every public proto is answered, or is on the list of those still missing; nothing is both or neither.</summary>
+/// <summary>Every rpc of every public proto has a handler.</summary>
 public sealed class RpcTests : IDisposable
 {
     private readonly PendingCalls _calls;
@@ -30,13 +30,12 @@ public sealed class RpcTests : IDisposable
     }
 
     [Fact]
-    public void EveryRpc_HasAHandlerOrIsOnTheListOfTheMissing()
+    public void EveryRpc_HasAHandler()
     {
         var inProtos = Files().SelectMany(static file => file.Services).SelectMany(static service => service.Methods)
             .Select(static method => $"/{method.Service.FullName}/{method.Name}");
         var answered = _services.Table.Counters.Select(static counters => counters.Method.Path);
-        // A list, not a set: a path that is both answered and listed as missing would appear twice.
-        Sorted(answered.Concat(MissingRpcs.Paths)).Should().Equal(Sorted(inProtos));
+        Sorted(answered).Should().Equal(Sorted(inProtos));
     }
 
     public void Dispose()

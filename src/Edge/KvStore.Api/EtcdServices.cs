@@ -83,13 +83,3 @@ public sealed class EtcdServices : IDisposable
         _passwords.Dispose();
     }
 }
-
-/// <summary>
-/// etcd's methods that have no handler yet. They are declared so that clients get "unknown method" (Unimplemented) and not "unknown
-/// service". A test compares this list with the method table: when you add a handler, remove its line here.
-/// </summary>
-public static class MissingRpcs
-{
-    public static IReadOnlyList<string> Paths { get; } =
-    [];
-}

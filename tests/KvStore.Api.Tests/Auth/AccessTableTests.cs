@@ -23,7 +23,7 @@ public sealed class AccessTableTests
 
         var shapes = host.Api.Services.Table.Counters.ToDictionary(counters => counters.Method.Path, counters => counters.Method.Shape);
         var differences = new List<string>();
-        foreach (var row in AccessTable.Rows().Where(row => !MissingRpcs.Paths.Contains(row.Path)))
+        foreach (var row in AccessTable.Rows())
         {
             var outcomes = new List<string>();
             foreach (var caller in AccessTable.Callers)

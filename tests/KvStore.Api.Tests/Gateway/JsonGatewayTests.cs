@@ -175,7 +175,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
 
     // Lock and Campaign correctly wait for the current holder, even when the request is garbage.
     private static bool IsDone(string method) =>
-        method is not ("v3lockpb.Lock.Lock" or "v3electionpb.Election.Campaign") && !MissingRpcs.Paths.Contains("/" + method[..method.LastIndexOf('.')] + "/" + method[(method.LastIndexOf('.') + 1)..]);
+        method is not ("v3lockpb.Lock.Lock" or "v3electionpb.Election.Campaign");
 
     private async Task<(HttpStatusCode Status, string Body)> PostAsync(string path, string body)
     {

@@ -1,4 +1,3 @@
-using KvStore.Api;
 
 namespace KvStore.Architecture.Tests;
 
@@ -39,9 +38,6 @@ public sealed class CompatibilityTests
                      select $"{kind.Title}: {row.Key}: {test}";
         silent.Should().BeEmpty();
     }
-
-    [Fact]
-    public void EveryMissingRpc_IsAnRpc() => MissingRpcs.Paths.Except(Kinds.Methods().Select(Kinds.PathOf)).Should().BeEmpty();
 
     private static void Compare(string name, string page)
     {

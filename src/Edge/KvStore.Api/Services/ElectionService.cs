@@ -1,6 +1,7 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Election;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
@@ -11,8 +12,6 @@ namespace KvStore.Api;
 /// <summary>The Election service. The leader is the first entry of a <see cref="LockQueue"/>; its value is the proposal.</summary>
 internal sealed class ElectionService : ElectionBase
 {
-    private static readonly Status NotLeader = new(StatusCode.Unknown, "election: not leader");
-    private static readonly Status NoLeader = new(StatusCode.Unknown, "election: no leader");
     private static readonly Status MissingLeader = new(StatusCode.Unknown, "\"leader\" field must be provided");
 
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
@@ -22,10 +21,10 @@ internal sealed class ElectionService : ElectionBase
         var entry = await queue.EnterAsync(lease, request.Value).ConfigureAwait(false);
         // A second campaign with the same lease keeps its place in the queue and updates the value.
         if (entry.Value != request.Value && await queue.ChangeAsync(entry.Key, entry.CreatedAt, request.Value, lease).ConfigureAwait(false) is null)
-            throw new RpcException(NotLeader);
+            throw EtcdErrors.ElectionNotLeader.ToException();
 
         if (await queue.UntilFirstAsync(entry).ConfigureAwait(false) is null)
-            throw new RpcException(NotLeader);
+            throw EtcdErrors.ElectionNotLeader.ToException();
 
         return new CampaignResponse
         {
@@ -39,7 +38,7 @@ internal sealed class ElectionService : ElectionBase
         var leader = request.Leader ?? throw new RpcException(MissingLeader);
         var queue = new LockQueue(new CallerServices(GrpcCall.Of(context)), leader.Name);
         var header = await queue.ChangeAsync(leader.Key, new Revision(leader.Rev), request.Value, new LeaseId(leader.Lease)).ConfigureAwait(false);
-        return new ProclaimResponse { Header = header ?? throw new RpcException(NotLeader) };
+        return new ProclaimResponse { Header = header ?? throw EtcdErrors.ElectionNotLeader.ToException() };
     }
 
     public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
@@ -52,7 +51,7 @@ internal sealed class ElectionService : ElectionBase
     public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
     {
         var (first, header) = await new LockQueue(new CallerServices(GrpcCall.Of(context)), request.Name).FirstAsync().ConfigureAwait(false);
-        return new LeaderResponse { Header = header, Kv = first ?? throw new RpcException(NoLeader) };
+        return new LeaderResponse { Header = header, Kv = first ?? throw EtcdErrors.ElectionNoLeader.ToException() };
     }
 
     /// <summary>Sends each new leader and each new value of the leader, until the call ends.</summary>
