@@ -98,7 +98,8 @@ internal sealed class CallSender : IDisposable
                 }
                 catch (GrpcException failure)
                 {
-                    if (hasBegun)
+                    // Without a time limit, a backup of a member that is down would wait for ever instead of failing.
+                    if (hasBegun || (failure.NeverSent && _options.CallTimeout is null))
                         throw Reachability.Explained(failure);
                     stream?.Dispose();
                     stream = null;
