@@ -39,7 +39,8 @@ public sealed class GrpcServiceTable
         foreach (var method in methods)
         {
             _services.Add(method.Service);
-            _byPath.Add(method.Path, new MethodEntry(method, http => bound.Value[method.Path](http), OutlivesServer: hasFiniteStreams && method.Shape != RpcShape.Unary));
+            RequestDelegate? run = null;
+            _byPath.Add(method.Path, new MethodEntry(method, http => (run ??= bound.Value[method.Path])(http), OutlivesServer: hasFiniteStreams && method.Shape != RpcShape.Unary));
         }
     }
 

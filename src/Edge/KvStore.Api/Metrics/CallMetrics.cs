@@ -33,9 +33,9 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
         ? table.Counters.ToFrozenDictionary(counters => counters.Method, counters => new Histogram("grpc_server_handling_seconds", _seconds, Labels(counters.Method)))
         : FrozenDictionary<RpcMethod, Histogram>.Empty;
 
-    private readonly FrozenDictionary<RpcMethod, (Histogram Failed, Histogram Done)> _requests = table.Counters
+    private readonly FrozenDictionary<string, (Histogram Failed, Histogram Done)> _requests = table.Counters
         .Where(counters => counters.Method.Service == "etcdserverpb.KV" && counters.Method.Shape == RpcShape.Unary)
-        .ToFrozenDictionary(counters => counters.Method, counters => (OfRequest(counters.Method, "false"), OfRequest(counters.Method, "true")));
+        .ToFrozenDictionary(counters => counters.Method.Path, counters => (OfRequest(counters.Method, "false"), OfRequest(counters.Method, "true")), StringComparer.Ordinal);
 
     private readonly (Histogram Failed, Histogram Done) _ranges = (OfRange("false"), OfRange("true"));
     private readonly ConcurrentDictionary<string, long> _streamFailures = new(StringComparer.Ordinal);
@@ -43,13 +43,14 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>.</summary>
     public void OnFinished(GrpcCall call, GrpcStatus status)
     {
+        var took = call.Elapsed;
         if (measuresTime && !call.IsNested)
-            _times[call.Method].Observe(call.Elapsed);
-        if (_requests.TryGetValue(call.Method, out var times))
+            _times[call.Method].Observe(took);
+        if (_requests.TryGetValue(call.Method.Path, out var times))
         {
-            (status.IsOK ? times.Done : times.Failed).Observe(call.Elapsed);
+            (status.IsOK ? times.Done : times.Failed).Observe(took);
             if (call.Method.Name == "Range")
-                (status.IsOK ? _ranges.Done : _ranges.Failed).Observe(call.Elapsed);
+                (status.IsOK ? _ranges.Done : _ranges.Failed).Observe(took);
         }
         else if (status.Code == StatusCode.Internal && ApiOf(call.Method) is { } api)
         {
@@ -96,7 +97,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
         text.Only("etcd_network_client_grpc_received_bytes_total", middleware.BytesReceived);
         text.Only("etcd_network_client_grpc_sent_bytes_total", middleware.BytesSent);
         text.Family("etcd_server_request_duration_seconds");
-        foreach (var (_, (failed, done)) in _requests.OrderBy(entry => entry.Key.Path, StringComparer.Ordinal))
+        foreach (var (_, (failed, done)) in _requests.OrderBy(entry => entry.Key, StringComparer.Ordinal))
         {
             failed.WriteTo(text);
             done.WriteTo(text);
