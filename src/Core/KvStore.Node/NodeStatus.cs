@@ -52,7 +52,7 @@ public sealed record NodeStatus
     /// <summary>True if this member was removed from the cluster. The process continues to answer for a moment and then ends.</summary>
     public bool IsRemoved { get; init; }
 
-    /// <summary>True if this member was removed while it was the leader, and the other members may still need its vote .</summary>
+    /// <summary>True if this member was removed while it was the leader, and the other members may still need its vote (RAFT-16).</summary>
     public bool IsLeaving { get; init; }
 
     /// <summary>True if the member refuses new calls.</summary>

@@ -4,7 +4,7 @@ namespace KvStore.Raft;
 
 /// <summary>Decides the contents of the log and when an entry is committed. One instance per member; one caller at a time.</summary>
 /// <remarks>
-/// terms never decrease. R-2: one vote per term. R-3: a committed entry is never overwritten. R-11: a message that promises
+/// RAFT-1: terms never decrease. RAFT-2: one vote per term. RAFT-3: a committed entry is never overwritten. RAFT-11: a message that promises
 /// durable data is sent only when the data is durable. INVARIANTS.md lists all of them. This file contains the part that all roles
 /// share: terms, votes, the transitions between roles, and the creation of a Ready. Roles/ contains the rest.
 /// </remarks>
@@ -75,7 +75,7 @@ public sealed class RaftCore
 
     /// <summary>
     /// True if a change removed this member while it was the leader, and it does not know yet whether the other members would
-    /// remember the change after a restart. Until then they may need its vote, even if it is no longer the leader.
+    /// remember the change after a restart (RAFT-16). Until then they may need its vote, even if it is no longer the leader.
     /// </summary>
     public bool IsLeaving => _leader.IsLeaving;
 
@@ -538,7 +538,7 @@ public sealed class RaftCore
         return true;
     }
 
-    // A leader proposes a membership change only after it has applied the previous one. So a member whose log has the later
+    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log has the later
     // change knows that the earlier one is committed, even if a crash prevented it from recording this. Otherwise it could stand
     // for election with a membership that is two changes old, whose majorities may not overlap with the current ones.
     private LogIndex CommittedByMembership()
@@ -579,7 +579,7 @@ public sealed class RaftCore
             Log.TakeEntriesToApply(ready.ApplyList, Options.ApplyBatchBytesMax);
         // The commit index on disk is never above the last entry on disk. Otherwise a torn end of the log would look like lost entries.
         var state = new HardState(Term, _vote, LogIndex.Max(_handedOut.Commit, LogIndex.Min(Log.Committed, Log.Tail.Persisted)));
-        // A member that forgets a committed membership change would count the old majority, and might need the vote of a removed member.
+        // A member that forgets a committed membership change would count the old majority, and might need the vote of a removed member (RAFT-16).
         var mustSync = ready.AppendList.Count > 0 || state.Term != _handedOut.Term || state.Vote != _handedOut.Vote
             || Log.LastMembershipWithin(_handedOut.Commit, state.Commit) is not null;
         ready.HardState = state == _handedOut ? null : state;

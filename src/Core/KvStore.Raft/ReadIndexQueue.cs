@@ -7,8 +7,8 @@ namespace KvStore.Raft;
 /// are answered when a quorum has answered that round or a later one.
 /// </summary>
 /// <remarks>
-/// each round number is used once per term, and an answer confirms only requests made before its round was sent. So a late
-/// answer to an earlier round confirms no newer request (R2). R-10: no round starts before the leader has committed an entry of its own term (R1).
+/// RAFT-9: each round number is used once per term, and an answer confirms only requests made before its round was sent. So a late
+/// answer to an earlier round confirms no newer request (R2). RAFT-10: no round starts before the leader has committed an entry of its own term (R1).
 /// </remarks>
 internal sealed class ReadIndexQueue(RaftOptions options)
 {

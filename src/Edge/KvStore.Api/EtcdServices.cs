@@ -27,7 +27,7 @@ public sealed class EtcdServices : IDisposable
         var gateway = new NodeCalls(node, calls, ids, peers, options, security);
         var quota = new QuotaGuard(node, gateway, options);
         var leader = new LeaderCalls(node, peers, options);
-        var promotion = new LearnerPromotion(gateway, leader);
+        var promotion = new PromotionCalls(gateway, leader);
         var progress = new ClusterProgress(node, gateway, leader);
         var proposals = new MembershipProposals(gateway, progress);
         var leases = new LeaderLeases(gateway, leader);

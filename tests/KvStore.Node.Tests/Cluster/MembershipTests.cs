@@ -85,7 +85,7 @@ public sealed class MembershipTests
         next.Status.Members.Should().HaveCount(2);
     }
 
-    /// <summary>R-16: it hears that the others' disks know of its removal, hands over, and is needed no more.</summary>
+    /// <summary>RAFT-16: it hears that the others' disks know of its removal, hands over, and is needed no more.</summary>
     [Theory]
     [InlineData(2)]
     [InlineData(3)]

@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>R-14, R17, ADA-22-02: whatever a peer says, Step does not throw, and numbers do not run away.</summary>
+/// <summary>RAFT-14, R17, ADA-22-02: whatever a peer says, Step does not throw, and numbers do not run away.</summary>
 public sealed class StepFuzzTests
 {
     [Fact]

@@ -95,7 +95,7 @@ public sealed class RaftLogTests
         }
     }
 
-    // an entry that was written, cut off and written again is on disk only when its last writing is.
+    // RAFT-5: an entry that was written, cut off and written again is on disk only when its last writing is.
     [Fact]
     public void Tail_EntryWrittenAgainAfterACut_IsNotPersistedByTheFirstWriting()
     {
@@ -115,7 +115,7 @@ public sealed class RaftLogTests
         log.Tail.Persisted.Should().Be(new LogIndex(1));
     }
 
-    // R12, R-6: what is committed but not on this disk is not applied.
+    // R12, RAFT-6: what is committed but not on this disk is not applied.
     [Fact]
     public void TakeEntriesToApply_CommittedButNotOnDisk_TakesNothing()
     {

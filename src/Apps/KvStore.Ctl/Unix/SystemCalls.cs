@@ -9,7 +9,6 @@ namespace KvStore.Ctl;
 internal static class SystemCalls
 {
     public const int ErrorInterrupted = 4;
-    public const int ErrorBadDescriptor = 9;
     public const int ErrorTryAgain = 11;
     public const int ErrorBrokenPipe = 32;
 

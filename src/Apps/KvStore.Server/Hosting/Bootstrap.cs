@@ -46,7 +46,7 @@ internal static class Bootstrap
         if (options.JoinsExistingCluster)
             return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop).ConfigureAwait(false);
         if (!hasLog)
-            await RefuseSecondLifeAsync(options, founding.Self, tls, stop).ConfigureAwait(false);
+            await RefuseIfBootstrappedAsync(options, founding.Self, tls, stop).ConfigureAwait(false);
         return founding;
     }
 
@@ -65,7 +65,7 @@ internal static class Bootstrap
     /// C8: a member that lost its data must not start again under its old id. It has forgotten its votes and could elect a leader without writes that it
     /// had acknowledged. The other members know that it had started, because they have its client URLs.
     /// </summary>
-    private static async Task RefuseSecondLifeAsync(ServerOptions options, MemberId self, TlsClientOptions? tls, CancellationToken stop)
+    private static async Task RefuseIfBootstrappedAsync(ServerOptions options, MemberId self, TlsClientOptions? tls, CancellationToken stop)
     {
         var answers = await Task.WhenAll(options.InitialCluster
             .Where(entry => entry.Key != options.Name)

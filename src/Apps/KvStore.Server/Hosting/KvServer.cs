@@ -315,7 +315,7 @@ internal sealed class KvServer : IAsyncDisposable
         _ending.TrySetResult(1);
     }
 
-    /// <summary>A removed leader keeps running until the other members know about the removal. Without it, they might not have a majority.</summary>
+    /// <summary>A removed leader keeps running until the other members know about the removal (RAFT-16). Without it, they might not have a majority.</summary>
     private async Task WhileOthersNeedItAsync(KvNode node)
     {
         using var poll = new PeriodicTimer(LeavingPoll);

@@ -12,7 +12,7 @@ namespace KvStore.Server;
 internal sealed class MemoryTrimmer(ConnectionLimit clients, ILogger logger)
 {
     /// <summary>Fewer connections use less than 40 MiB, which is not worth a collection.</summary>
-    private const int CrowdMin = 1000;
+    private const int ClosedConnectionsMin = 1000;
 
     /// <summary>
     /// The collection stops all threads, for 0.4 s in that measurement. With a larger heap, it could take as long as an election timeout.
@@ -54,7 +54,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, ILogger logger)
             // Clients may connect and disconnect between two ticks.
             peak = Math.Max(peak, clients.TakePeak());
         }
-        while (peak - clients.Open < CrowdMin || clients.Open > peak / 2 || clients.Open < before);
+        while (peak - clients.Open < ClosedConnectionsMin || clients.Open > peak / 2 || clients.Open < before);
     }
 
     private void GiveBack()

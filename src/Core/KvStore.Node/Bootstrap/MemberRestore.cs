@@ -13,7 +13,7 @@ namespace KvStore.Node;
 /// entries are applied again) or ahead of the recorded commit index (it was flushed first, R11). After a crash between adopting a
 /// snapshot and marking it in the log, the store is ahead of the whole log: the log then starts after the store's last entry. The
 /// catalog records this case. In any other case, a store ahead of the log means that entries of the log are lost, because an entry
-/// is applied only when it is on disk .</para>
+/// is applied only when it is on disk (RAFT-6).</para>
 /// <para>If the store ends before the <i>start</i> of the log, the entries between them are lost and cannot be repaired (N-1).</para>
 /// </remarks>
 internal sealed record MemberRestore

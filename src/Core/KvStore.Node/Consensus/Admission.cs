@@ -22,7 +22,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     public EtcdError? Closed { get; private set; }
 
     /// <summary>
-    /// True if the leader was removed and only waits until the other members know this. It accepts no proposals, so they
+    /// True if the leader was removed and only waits until the other members know this (RAFT-16). It accepts no proposals, so they
     /// wait here for the next leader.
     /// </summary>
     public bool IsLeaderGoing { get; set; }

@@ -269,7 +269,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnPeer(in RaftMessage message)
     {
-        // A removed leader continues to lead until it learns that the other members know of its removal. So its messages must be answered.
+        // A removed leader continues to lead until it learns that the other members know of its removal (RAFT-16). So its messages must be answered.
         if (_peers.Members.IsRemoved(message.From) && message.From != _raft.Leader)
         {
             // C1: the sender does not know yet that it was removed. Its messages are ignored from now on.

@@ -10,7 +10,7 @@ namespace KvStore.Node;
 /// </summary>
 internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, MemberId self)
 {
-    /// <summary>After this many failed transfers, the change itself removes the leader .</summary>
+    /// <summary>After this many failed transfers, the change itself removes the leader (RAFT-16).</summary>
     private const int HandOversMax = 3;
 
     private int _handOvers;

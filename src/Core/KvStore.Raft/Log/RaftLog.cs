@@ -4,7 +4,7 @@ namespace KvStore.Raft;
 
 /// <summary>The entries after the start of the log, all in memory, and how far they are committed, handed out and applied.</summary>
 /// <remarks>
-/// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (R-3, R-6 in INVARIANTS.md).
+/// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (RAFT-3, RAFT-6 in INVARIANTS.md).
 /// Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>.
 /// </remarks>
 internal sealed class RaftLog

@@ -7,7 +7,7 @@ namespace KvStore.Raft;
 /// </summary>
 /// <remarks>
 /// Persisted &lt;= HandedOut &lt;= last index. A truncation lowers the last entry of the outstanding Readies. An entry that was
-/// written, overwritten and written again is on disk only after its last write.
+/// written, overwritten and written again is on disk only after its last write (RAFT-5).
 /// </remarks>
 internal sealed class UnstableTail(LogIndex last)
 {

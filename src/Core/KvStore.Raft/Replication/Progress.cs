@@ -4,7 +4,7 @@ namespace KvStore.Raft;
 
 /// <summary>The leader's knowledge of one member (including itself), and how it may send to it.</summary>
 /// <remarks>
-/// Match &lt; Next always. Everything up to Match is on the peer's disk and equal to the leader's log.
+/// Match &lt; Next always. Everything up to Match is on the peer's disk and equal to the leader's log (RAFT-8).
 /// <code>
 ///            accepted                          log too short for Next
 ///   Probe ------------------> Replicate   Probe ------------------> Snapshot
@@ -61,7 +61,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
     public void CommitWasSent(LogIndex committed) => CommitSent = committed;
 
-    /// <summary>Updates this member's own progress: only entries on its own disk count .</summary>
+    /// <summary>Updates this member's own progress: only entries on its own disk count (RAFT-4).</summary>
     public void OwnLogPersisted(LogIndex persisted)
     {
         Match = LogIndex.Max(Match, persisted);

@@ -15,7 +15,7 @@ internal sealed class Candidate(RaftCore core) : IRole
         Count(core.Self, Ballot.Granted);
     }
 
-    /// <summary>This member counts its own vote only when the vote is on disk .</summary>
+    /// <summary>This member counts its own vote only when the vote is on disk (RAFT-4).</summary>
     public void AskForVotes(bool force)
     {
         _ballots.Clear();

@@ -12,7 +12,7 @@ internal sealed class Leader(RaftCore core) : IRole
     private readonly ReadIndexQueue _reads = new(core.Options);
     private int _heartbeatElapsed;
 
-    // A membership change may be proposed only when everything up to this index is applied.
+    // A membership change may be proposed only when everything up to this index is applied (RAFT-12).
     private LogIndex _membershipPending;
 
     // The index of the applied change that removed this leader. It keeps leading until the other members know that the change is committed.
@@ -23,7 +23,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public MemberId Transferee { get; private set; }
 
-    /// <summary>True if a change has removed this leader. It refuses proposals, and waits until the other members know of the change .</summary>
+    /// <summary>True if a change has removed this leader. It refuses proposals, and waits until the other members know of the change (RAFT-16).</summary>
     public bool IsLeaving => _leavesAfter is not null;
 
     public ReadOnlySpan<Progress> Peers => _peers.All;
@@ -232,7 +232,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void OnHeartbeatResponse(Progress peer, in RaftMessage message)
     {
-        // The answer counts only if this leader sent that round in its current term. It then proves that the peer still follows.
+        // The answer counts only if this leader sent that round in its current term. It then proves that the peer still follows (RAFT-9).
         var round = message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound ? message.Token.Sequence : 0;
         peer.HeartbeatAnswered(round, message.Commit, core.Log.LastIndex);
         AnswerReads();
@@ -258,7 +258,7 @@ internal sealed class Leader(RaftCore core) : IRole
         core.BecomeFollower(core.Term, MemberId.None);
     }
 
-    // An entry of an earlier term is committed only together with a later entry of this leader's term (raft paper §5.4.2; R-7).
+    // An entry of an earlier term is committed only together with a later entry of this leader's term (raft paper §5.4.2; RAFT-7).
     private void TryCommit()
     {
         var log = core.Log;

@@ -9,18 +9,18 @@ namespace KvStore.StateMachine;
 internal sealed class AttachedKeys
 {
     /// <summary>Maximum number of new keys that are remembered for a caller with permission for all earlier keys. After more, all keys are checked again.</summary>
-    private const int UnjudgedMax = 64;
+    private const int UncheckedMax = 64;
 
     private byte[]? _only;
     private SortedSet<byte[]>? _all;
-    private Judgement? _judgement;
+    private PermittedCaller? _permitted;
 
     public int Count => _all?.Count ?? (_only is null ? 0 : 1);
 
     public void Add(ReadOnlySpan<byte> key)
     {
         var added = key.ToArray();
-        NoteUnjudged(added);
+        NoteUnchecked(added);
         if (_all is null && _only is null)
         {
             _only = added;
@@ -52,21 +52,21 @@ internal sealed class AttachedKeys
     /// </summary>
     public EtcdError? CheckWrite(in KeyAccess caller)
     {
-        if (_judgement is not { } judgement || !judgement.Caller.IsSameAs(caller))
+        if (_permitted is not { } permitted || !permitted.Caller.IsSameAs(caller))
         {
             if (CheckAll(caller) is { } refused)
                 return refused;
-            _judgement = new Judgement(caller);
+            _permitted = new PermittedCaller(caller);
             return null;
         }
 
-        foreach (var key in judgement.Unjudged)
+        foreach (var key in permitted.Unchecked)
         {
             if (Contains(key) && caller.CheckWrite(key, default) is { } refused)
                 return refused;
         }
 
-        judgement.Unjudged.Clear();
+        permitted.Unchecked.Clear();
         return null;
     }
 
@@ -95,22 +95,22 @@ internal sealed class AttachedKeys
 
     private bool Contains(byte[] key) => _all?.Contains(key) ?? key.AsSpan().SequenceEqual(_only);
 
-    private void NoteUnjudged(byte[] key)
+    private void NoteUnchecked(byte[] key)
     {
-        if (_judgement is not { } judgement)
+        if (_permitted is not { } permitted)
             return;
-        if (judgement.Unjudged.Count < UnjudgedMax)
-            judgement.Unjudged.Add(key);
+        if (permitted.Unchecked.Count < UncheckedMax)
+            permitted.Unchecked.Add(key);
         else
-            _judgement = null;
+            _permitted = null;
     }
 
-    /// <summary>A caller with write permission for every key, except perhaps the ones in <see cref="Unjudged"/>.</summary>
-    private sealed class Judgement(KeyAccess caller)
+    /// <summary>A caller with write permission for every key, except perhaps the ones in <see cref="Unchecked"/>.</summary>
+    private sealed class PermittedCaller(KeyAccess caller)
     {
         public KeyAccess Caller => caller;
 
-        public List<byte[]> Unjudged { get; } = [];
+        public List<byte[]> Unchecked { get; } = [];
     }
 }
 

@@ -13,10 +13,10 @@ public sealed class PeerCalls
 {
     private readonly LeaderLeases _leases;
     private readonly CorruptionCheck _hashes;
-    private readonly LearnerPromotion _promotion;
+    private readonly PromotionCalls _promotion;
     private readonly ClusterProgress _progress;
 
-    internal PeerCalls(LeaderLeases leases, CorruptionCheck hashes, LearnerPromotion promotion, ClusterProgress progress)
+    internal PeerCalls(LeaderLeases leases, CorruptionCheck hashes, PromotionCalls promotion, ClusterProgress progress)
     {
         _leases = leases;
         _hashes = hashes;
@@ -26,7 +26,7 @@ public sealed class PeerCalls
 
     /// <summary>The names of the calls that this type answers.</summary>
     public static IReadOnlyList<string> Methods { get; } = 
-        [LeaderLeases.KeepAliveMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, LearnerPromotion.Method, ClusterProgress.Method];
+        [LeaderLeases.KeepAliveMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method, ClusterProgress.Method];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request)
@@ -34,7 +34,7 @@ public sealed class PeerCalls
         var reply = method switch
         {
             LeaderLeases.KeepAliveMethod or LeaderLeases.TimeToLiveMethod => await _leases.AnswerAsync(method, request).ConfigureAwait(false),
-            LearnerPromotion.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
+            PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
             ClusterProgress.Method => await _progress.AnswerAsync(request).ConfigureAwait(false),
             CorruptionCheck.Method => await _hashes.AnswerAsync(request).ConfigureAwait(false),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),

@@ -42,7 +42,7 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         if (confirmed.Error is not null)
             return confirmed;
         var status = node.Status;
-        // A removed leader keeps leading until the other members know of the removal. It must not report that removal before they do.
+        // A removed leader keeps leading until the other members know of the removal. It must not report that removal before they do (RAFT-16).
         if (!status.IsLeader || status.IsRemoved)
             return new Reply { Error = EtcdErrors.NotLeader };
         var response = new ProgressResponse { LastIndex = status.CommitIndex.Value };

@@ -12,7 +12,7 @@ using static KvStore.Protocol.Etcd.Cluster;
 namespace KvStore.Api;
 
 /// <summary>The Cluster service. As in etcd, its response headers have revision zero.</summary>
-internal sealed class ClusterService(IKvNode node, NodeCalls calls, LearnerPromotion promotion, MembershipProposals proposals, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCalls promotion, MembershipProposals proposals, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
     : ClusterBase
 {
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)

@@ -30,7 +30,7 @@ internal sealed class MembershipProposals(NodeCalls calls, ClusterProgress progr
 }
 
 /// <summary>Promotes a learner. Only the leader knows how far the learner is, so other members ask the leader.</summary>
-internal sealed class LearnerPromotion(NodeCalls calls, LeaderCalls leader)
+internal sealed class PromotionCalls(NodeCalls calls, LeaderCalls leader)
 {
     public const string Method = "member/promote";
 

@@ -4,11 +4,11 @@ namespace KvStore.Grpc.Client;
 
 /// <summary>
 /// A TLS connection. With TLS 1.3, the client finishes the handshake before the server checks the client's certificate. Only the server's
-/// first bytes (<see cref="SaidPreface"/>) show that it accepted the client. One reader and one writer at a time.
+/// first bytes (<see cref="SentPreface"/>) show that it accepted the client. One reader and one writer at a time.
 /// </summary>
 internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInnerStreamOpen: false)
 {
-    private SaidPreface _preface;
+    private SentPreface _preface;
     private ReadOnlyMemory<byte> _heard;
 
     /// <summary>
@@ -17,7 +17,7 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
     /// </summary>
     public async Task MeetAsync(CancellationToken cancellationToken)
     {
-        await base.WriteAsync(SaidPreface.Bytes, cancellationToken).ConfigureAwait(false);
+        await base.WriteAsync(SentPreface.Bytes, cancellationToken).ConfigureAwait(false);
         _preface.OnSaid();
         var first = new byte[1];
         if (await base.ReadAsync(first, cancellationToken).ConfigureAwait(false) == 0)

@@ -109,13 +109,13 @@ internal sealed record Dialed(Stream Stream, DialedStream Bytes);
 
 /// <summary>
 /// The raw bytes of a connection, with the state whether it is still open. Without TLS it also waits for the server's first bytes
-/// (<see cref="SaidPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
+/// (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
 /// </summary>
 internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
 {
     public const string NoPreface = "error reading server preface: EOF";
 
-    private SaidPreface _preface;
+    private SentPreface _preface;
     private volatile bool _isClosed;
 
     /// <summary>False after it is disposed. The HTTP handler disposes it when the server closes the connection.</summary>
@@ -127,7 +127,7 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     /// </summary>
     public async Task MeetAsync(CancellationToken cancellationToken)
     {
-        await base.WriteAsync(SaidPreface.Bytes, cancellationToken).ConfigureAwait(false);
+        await base.WriteAsync(SentPreface.Bytes, cancellationToken).ConfigureAwait(false);
         _preface.OnSaid();
         await Socket.ReceiveAsync(Memory<byte>.Empty, SocketFlags.None, cancellationToken).ConfigureAwait(false);
         if (Socket.Available == 0)

@@ -56,8 +56,8 @@ internal static class KestrelPreface
             while (true)
             {
                 var result = await input.ReadAsync(limit.Token).ConfigureAwait(false);
-                if (Check(input, result, start) is { } judged)
-                    return judged;
+                if (Check(input, result, start) is { } decided)
+                    return decided;
                 if (result.IsCompleted || result.IsCanceled)
                     return null;
             }

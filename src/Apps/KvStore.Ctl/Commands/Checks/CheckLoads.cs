@@ -110,13 +110,13 @@ internal static class PerfVerdict
         if (!passed)
             lines.AddRange(ErrorsOf(found));
         var rounded = (long)found.PerSecond + 1;
-        Judge(found.PerSecond / putsPerSecond > ThroughputShareMin, $"PASS: Throughput is {rounded} writes/s", $"FAIL: Throughput too low: {rounded} writes/s");
-        Judge(slowestSeconds <= SlowestSecondsMax, $"PASS: Slowest request took {Shown(slowestSeconds)}s", $"Slowest request took too long: {Shown(slowestSeconds)}s");
-        Judge(deviationSeconds <= DeviationSecondsMax, $"PASS: Stddev is {Shown(deviationSeconds)}s", $"Stddev too high: {Shown(deviationSeconds)}s");
+        Report(found.PerSecond / putsPerSecond > ThroughputShareMin, $"PASS: Throughput is {rounded} writes/s", $"FAIL: Throughput too low: {rounded} writes/s");
+        Report(slowestSeconds <= SlowestSecondsMax, $"PASS: Slowest request took {Shown(slowestSeconds)}s", $"Slowest request took too long: {Shown(slowestSeconds)}s");
+        Report(deviationSeconds <= DeviationSecondsMax, $"PASS: Stddev is {Shown(deviationSeconds)}s", $"Stddev too high: {Shown(deviationSeconds)}s");
         lines.Add(passed ? "PASS" : "FAIL");
         return (lines, passed);
 
-        void Judge(bool isMet, string good, string bad)
+        void Report(bool isMet, string good, string bad)
         {
             passed &= isMet;
             lines.Add(isMet ? good : bad);

@@ -4,7 +4,7 @@ namespace KvStore.Grpc.Client;
 /// Sends the client's HTTP/2 preface (RFC 9113 section 3.4) before the HTTP handler does. The server answers with its settings, which shows
 /// that it accepts us before a call depends on it. The handler's own preface is then left out.
 /// </summary>
-internal struct SaidPreface
+internal struct SentPreface
 {
     public static readonly byte[] Bytes = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 

@@ -7,7 +7,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api.Tests;
 
 /// <summary>Tests races: users change during a request, or a token is used before the member knows it.</summary>
-public sealed class JudgedReadTests : IAsyncLifetime, IDisposable
+public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
 {
     private readonly SimpleTokens _tokens = new(TimeProvider.System, TimeSpan.FromMinutes(5));
     private ApiHost _host = null!;
