@@ -11,7 +11,7 @@ internal sealed record TestProject(string Name, string Program, bool StartsProgr
     public const string QuietCollection = "WholeMachine";
 
     /// <summary>Those that take longest start first, so that none of them runs alone at the end.</summary>
-    private static readonly string[] Longest = ["Operations", "Interop", "Server", "Client", "Node", "StateMachine", "Mvcc", "Api"];
+    private static readonly string[] Longest = ["Interop", "Server", "Client", "Proxy", "Node", "StateMachine", "Mvcc", "Api"];
 
     public static TestProject[] Find(string folder, IReadOnlyCollection<string> names) =>
     [
