@@ -30,6 +30,8 @@ internal static class ChildProgram
     /// <exception cref="Win32Exception">The program could not be started. <see cref="Refusal"/> has the error text.</exception>
     public static async Task<CtlException?> RunAsync(IReadOnlyList<string> words, bool hasInput, IEnumerable<(string Name, string Value)> variables, CancellationToken terminating)
     {
+        if (OperatingSystem.IsWindows())
+            return new CtlException(ExitCode.Error, "kvctl cannot start programs on Windows");
         var environment = GivenBytes.Variables();
         foreach (var (name, value) in variables)
             environment[name] = value;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Text;
 
 namespace KvStore.Ctl;
 
@@ -18,6 +19,8 @@ internal static class PasswordPrompt
     {
         errors.Write(prompt);
         errors.Flush();
+        if (!OperatingSystem.IsLinux() && !Console.IsInputRedirected)
+            return ByKeys(errors);
         var settings = new byte[SettingsBytes];
         if (!OperatingSystem.IsLinux() || SystemCalls.GetTerminal(Input, ref settings[0]) != 0)
             return Line(input);
@@ -39,6 +42,23 @@ internal static class PasswordPrompt
             errors.Write("\n");
             errors.Flush();
         }
+    }
+
+    /// <summary>For macOS and Windows, whose terminal settings have another form.</summary>
+    private static string ByKeys(TextWriter errors)
+    {
+        var typed = new StringBuilder();
+        while (Console.ReadKey(intercept: true) is { Key: not ConsoleKey.Enter } key)
+        {
+            if (key.Key == ConsoleKey.Backspace)
+                typed.Length = Math.Max(0, typed.Length - 1);
+            else if (key.KeyChar != '\0')
+                typed.Append(key.KeyChar);
+        }
+
+        errors.Write("\n");
+        errors.Flush();
+        return GoText.Of(typed.ToString());
     }
 
     private static void Use(byte[] settings) => _ = SystemCalls.SetTerminal(Input, Now, ref settings[0]);
