@@ -2,6 +2,7 @@
 # Builds the image on a machine without .NET or without Linux; `./build.sh package` makes a smaller one. From the root of the checkout:
 #   docker build -f deploy/docker/Dockerfile -t localhost/kvstore .
 # The build does not see git. To give the programs a version, add --build-arg KVSTORE_VERSION=VERSION.
+# The member of this image listens only on loopback. For `run -p`, set --listen-client-urls and --advertise-client-urls.
 ARG BASE=ubuntu:24.04
 
 FROM ${BASE} AS build
@@ -23,7 +24,7 @@ RUN apt-get update \
  && chmod 0700 /var/lib/kvstore
 COPY --from=build /out /opt/kvstore
 RUN ln -s /opt/kvstore/kvstore /opt/kvstore/kvctl /usr/local/bin/
-ENV ETCD_DATA_DIR=/var/lib/kvstore ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_ADVERTISE_CLIENT_URLS=http://localhost:2379
+ENV ETCD_DATA_DIR=/var/lib/kvstore
 USER 10379:10379
 WORKDIR /var/lib/kvstore
 VOLUME /var/lib/kvstore

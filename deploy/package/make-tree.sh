@@ -27,6 +27,7 @@ sed -E "s|^ExecStart=[^ ]*|ExecStart=$prefix/bin/kvstore|; s|file:///usr/share|f
 cp "$root/deploy/package/kvstore.env" "$tree/share/kvstore/kvstore.env"
 cp "$root/deploy/systemd/kvstore.env" "$tree/share/kvstore/member.env"
 cp -r "$root/deploy/monitoring" "$tree/share/kvstore/"
+sed -i "s|file:///usr/share|file://$prefix/share|" "$tree"/share/kvstore/monitoring/*.yml
 cp "$root/LICENSE" "$root"/docs/{INSTALL,OPERATIONS,MONITORING,KVCTL,PROXIES}.md "$tree/share/doc/kvstore/"
 
 if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi
