@@ -26,11 +26,13 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     public async Task Get_WithoutACertificate_ConnectsOncePerBackOff()
     {
         const string Rejected = "client didn't provide a certificate";
+        string[] get = ["--endpoints", Url, "--cacert", member.Folder.Combine("ca.crt"), "get", "k"];
+        using (ChildProcess.Start(Checkout.Ctl, ["--dial-timeout=1m", "--command-timeout=1m", .. get]))
+            await member.Server.Process.UntilPrintedAsync(Rejected);
         var before = member.Server.Process.Errors.Split(Rejected).Length;
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", Url, "--cacert", member.Folder.Combine("ca.crt"), "get", "k")).Should().Be(1);
+        (await run.RunAsync(["--dial-timeout=1m", .. get])).Should().Be(1);
         run.Errors.Should().EndWith("Error: context deadline exceeded\n");
-        await member.Server.Process.UntilPrintedAsync(Rejected);
         (member.Server.Process.Errors.Split(Rejected).Length - before).Should().BeLessThan(10, "pauses that double from 0.25 s allow five attempts in 5 s");
     }
 
