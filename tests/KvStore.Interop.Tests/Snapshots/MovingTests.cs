@@ -149,6 +149,12 @@ public sealed class MovingTests
             var (theirs, ours) = (await RestoreAsync(Etcdutl, folder, "theirs", line), await RestoreAsync(Checkout.Ctl, folder, "ours", line));
             ours.Should().Be(theirs);
         }
+
+        // A name and its address are one member. This is not compared: etcdutl resolves every name except localhost.
+        await RunAsync(
+            Checkout.Ctl, "snapshot", "restore", file, "--data-dir", folder.Combine("named"),
+            "--initial-cluster", "default=http://localhost:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1");
+        Directory.Exists(folder.Combine("named")).Should().BeTrue();
     }
 
     private static async Task<(int Code, string Error)> RestoreAsync(string program, TestFolder folder, string owner, string[] line)
