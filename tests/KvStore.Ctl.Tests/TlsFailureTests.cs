@@ -21,6 +21,10 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         errors.Should().EndWith($"}}\n{Url} is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n");
     }
 
+    [Fact]
+    public async Task EndpointHealth_WithoutTls_SaysThatTheServerUsesIt() =>
+        (await UntilErrorsHaveAsync("use https://", "--endpoints", member.Server.Endpoint, "endpoint", "health")).Should().Contain("the server uses TLS; use https://");
+
     /// <summary>A slow machine only makes fewer attempts.</summary>
     [Fact]
     public async Task Get_WithoutACertificate_ConnectsOncePerBackOff()

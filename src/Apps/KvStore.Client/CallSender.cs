@@ -27,7 +27,7 @@ internal sealed class CallSender : IDisposable
         {
             Tls = options.Tls is { } tls ? tls with { OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable } : null,
             BacksOff = true,
-            ChecksScheme = options.FailsFast,
+            ChecksScheme = true,
             OnDialed = Reachability.OnDialed,
             ConnectTimeout = options.ConnectTimeout,
             KeepAliveTime = options.KeepAliveTime,
