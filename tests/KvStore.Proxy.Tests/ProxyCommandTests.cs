@@ -97,6 +97,16 @@ public sealed class ProxyCommandTests(Members members)
     }
 
     [Fact]
+    public async Task Member_ThatIsDown_IsNamedInTheLog()
+    {
+        await using var proxy = await RunningProxy.GrpcAsync($"{FreeAddress()},{await members.EndpointAsync(Ours)}");
+
+        await UntilAsync(async () => await proxy.Client.PutAsync("logged") > 0 && proxy.Log.Contains("cannot connect to a member"));
+
+        proxy.Log.Should().Contain("cannot connect to a member");
+    }
+
+    [Fact]
     public async Task Requests_TooLargeOrMalformed_GetAnErrorAndAreLogged()
     {
         await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--max-send-bytes=100", "--namespace=bad/", "--debug", "--experimental-enable-grpc-logging");
@@ -132,7 +142,7 @@ public sealed class ProxyCommandTests(Members members)
     [InlineData("--debug=perhaps", "invalid argument \"perhaps\" for \"--debug\" flag*")]
     [InlineData("--resolver-ttl=x", "invalid argument \"x\" for \"--resolver-ttl\" flag*")]
     [InlineData("--resolver-ttl=5", "invalid resolver-prefix*")]
-    [InlineData("--resolver-prefix=p", "invalid resolver-ttl 0")]
+    [InlineData("--resolver-prefix=p", "invalid resolver-ttl 0; --resolver-prefix needs*")]
     [InlineData("--listen-addr=23790", "*use the form host:port")]
     [InlineData("--endpoints=ftp://127.0.0.1:1", "*unsupported scheme*")]
     [InlineData("--cert=a", "--cert and --key must both*")]

@@ -1,5 +1,6 @@
 using System.Net;
 using KvStore.Grpc.Client;
+using KvStore.Grpc.Server;
 using KvStore.Proxy;
 using Serilog;
 using static KvStore.Server.GrpcProxyFlags;
@@ -20,7 +21,7 @@ internal static class GrpcProxySettings
     {
         var registers = line.Get(ResolverPrefix).Length > 0;
         if (registers && line.Get(ResolverTtl) is < 1 or > TtlSecondsMax)
-            throw new ConfigurationException($"invalid resolver-ttl {line.Get(ResolverTtl)}");
+            throw new ConfigurationException($"invalid resolver-ttl {line.Get(ResolverTtl)}; --resolver-prefix needs --resolver-ttl of 1 second or more");
         if (!registers && line.Get(ResolverTtl) != 0)
             throw new ConfigurationException("invalid resolver-prefix \"\"");
         if (registers && line.Get(AdvertiseClientUrl).Length == 0)
@@ -71,6 +72,7 @@ internal static class GrpcProxySettings
             ReceiveBytesMax = SizeOr(line.Get(MaxRecvBytes), int.MaxValue),
             KeepAliveTime = line.Get(DialKeepaliveTime) is { Ticks: > 0 } silence ? (silence > _pingTimeMin ? silence : _pingTimeMin) : null,
             KeepAliveTimeout = line.Get(DialKeepaliveTimeout) is { Ticks: > 0 } timeout ? timeout : new GrpcChannelOptions().KeepAliveTimeout,
+            OnDialed = WarnOfFailures(logger),
             OnTrace = line.Get(Debug) ? trace => logger.DebugEvent("connection to members", ("event", trace)) : null,
         },
         OnWarning = (message, error) => logger.Warn(message, ("error", error)),
@@ -81,6 +83,16 @@ internal static class GrpcProxySettings
         SyncInterval = line.Get(SyncInterval),
         OrdersReads = line.Get(Ordering),
     };
+
+    private static Action<EndpointName, ConnectionFailure?> WarnOfFailures(ILogger logger)
+    {
+        var throttle = new LogThrottle(TimeProvider.System);
+        return (_, failure) =>
+        {
+            if (failure is not null && throttle.IsToBeTold(out var count))
+                logger.Warn("cannot connect to a member", ("endpoint", failure.Endpoint), ("error", failure.Reason), ("failures", count));
+        };
+    }
 
     private static TlsClientOptions ReadTls(ProxyCommandLine line, IReadOnlyList<EndpointName> endpoints, ILogger logger)
     {
