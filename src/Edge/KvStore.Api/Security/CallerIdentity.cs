@@ -43,6 +43,7 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
         if (TokenOf(call) is not { } token)
         {
             identity = new Identity(table, ByCertificate(call, table), Error: null);
+            call.User = identity.Caller.User;
             return true;
         }
 
@@ -51,6 +52,7 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
         if (security.Tokens.TryIdentify(token, table.Revision, out var caller))
         {
             identity = new Identity(table, caller, Error: null);
+            call.User = caller.User;
             return true;
         }
 

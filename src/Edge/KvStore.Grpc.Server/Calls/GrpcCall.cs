@@ -81,6 +81,9 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The caller's verified certificate, or null. The connection owns it.</summary>
     public X509Certificate2? PeerCertificate => _http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
 
+    /// <summary>The caller's user name, once the application has identified it. Null without authentication or valid credentials.</summary>
+    public string? User { get; set; }
+
     /// <summary>Data that the application keeps with the call, for example the caller's identity.</summary>
     public object? State { get; set; }
 
