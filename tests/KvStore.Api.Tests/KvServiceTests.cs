@@ -148,6 +148,29 @@ public sealed class KvServiceTests : IAsyncLifetime
         (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("k") })).Deleted.Should().Be(1);
     }
 
+    public static TheoryData<string, IMessage> WritesThatNeedSpace => new()
+    {
+        { "KV/Put", Put("k", "v") },
+        { "KV/Txn", new TxnRequest { Success = { new RequestOp { RequestPut = Put("k", "v") } } } },
+        { "Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 } },
+    };
+
+    [Theory]
+    [MemberData(nameof(WritesThatNeedSpace))]
+    public async Task Write_BeyondTheQuota_IsRefusedOnlyAfterTheAlarm(string method, IMessage request)
+    {
+        var proposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        (_host.Member.RetainedBytes, _host.Member.HoldsReplies, _host.Member.AtNextProposal) = (long.MaxValue / 2, true, proposed.SetResult);
+
+        var refusal = _host.RefusalAsync(method, request);
+        await proposed.Task;
+        await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes("k"), Serializable = true });
+
+        refusal.IsCompleted.Should().BeFalse();
+        _host.Member.Release();
+        (await refusal).Should().Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
+    }
+
     [Fact]
     public async Task Put_OnAMemberThatIsFull_IsRefused()
     {
@@ -160,8 +183,9 @@ public sealed class KvServiceTests : IAsyncLifetime
     public async Task Put_BeyondTheCallersDeadline_EndsTheWaitingOnly()
     {
         _host.Member.HoldsReplies = true;
-        (await _host.RefusalAsync("KV/Put", Put("k", "v"), timeout: TimeSpan.FromMilliseconds(200))).Should().Be(
-            "DeadlineExceeded: context deadline exceeded");
+        // On a busy machine, a short deadline passes before the request has arrived.
+        for (var timeout = TimeSpan.FromMilliseconds(200); _host.Member.Proposals == 0; timeout *= 2)
+            (await _host.RefusalAsync("KV/Put", Put("k", "v"), timeout: timeout)).Should().Be("DeadlineExceeded: context deadline exceeded");
         _host.Member.Release();
         (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes("k") })).Count.Should().Be(1);
     }

@@ -152,10 +152,13 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public void Release()
     {
-        HoldsReplies = false;
-        foreach (var (request, reply) in _held)
-            _replies.Complete(request, reply);
-        _held.Clear();
+        lock (_lock)
+        {
+            HoldsReplies = false;
+            foreach (var (request, reply) in _held)
+                _replies.Complete(request, reply);
+            _held.Clear();
+        }
     }
 
     public void Emit(in TraceEvent traceEvent)

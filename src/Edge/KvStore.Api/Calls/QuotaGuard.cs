@@ -17,24 +17,20 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     /// <summary>As etcd reports it: negative for no quota.</summary>
     public long LimitBytes => _quota.LimitBytes;
 
-    public EtcdError? Check(long costBytes)
-    {
-        if (_quota.Allows(node.Applied.DatabaseBytes, costBytes))
-            return null;
-        RaiseAlarm();
-        return EtcdErrors.NoSpace;
-    }
+    public bool Allows(long costBytes) => _quota.Allows(node.Applied.DatabaseBytes, costBytes);
 
-    private void RaiseAlarm()
+    /// <summary>The error for a write that is not allowed. As in etcd, it waits for the alarm, so a client that was refused finds the alarm on.</summary>
+    public async Task<EtcdError> RefuseAsync()
     {
         var self = node.Status.Self.Value;
         if (node.Applied.Alarms.Any(alarm => alarm.Member.Value == self && alarm.Kind == AlarmKind.NoSpace))
-            return;
+            return EtcdErrors.NoSpace;
         var request = new ByteWriter(16);
         request.WriteInt64Field(AlarmRequest.ActionFieldNumber, (long)AlarmRequest.Types.AlarmAction.Activate);
         request.WriteInt64Field(AlarmRequest.MemberIDFieldNumber, (long)self);
         request.WriteInt64Field(AlarmRequest.AlarmFieldNumber, (long)AlarmType.Nospace);
-        // Not awaited: the client is refused in any case, and if this proposal is lost, the next refusal repeats it.
-        _ = calls.ProposeForNobodyAsync(call: null, CommandKind.Alarm, request.WrittenSpan).AsTask();
+        // If this proposal fails, the next refusal repeats it.
+        await calls.ProposeForNobodyAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
+        return EtcdErrors.NoSpace;
     }
 }

@@ -90,8 +90,9 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     {
         if (!PutFields.TryRead(request.Bytes.Span, out var put))
             return Refuse(context, EtcdErrors.MalformedRequest);
-        var refused = RequestValidator.Check(put) ?? quota.Check(Quota.CostOf(put));
-        return refused is null ? ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context) : Refuse(context, refused);
+        if (RequestValidator.Check(put) is { } refused)
+            return Refuse(context, refused);
+        return quota.Allows(Quota.CostOf(put)) ? ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context) : RefuseForQuotaAsync(context);
     }
 
     private Task<EncodedAnswer> DeleteRange(EncodedRequest request, ServerCallContext context)
@@ -105,9 +106,13 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     /// <summary>A read-only transaction does not go through the log.</summary>
     private Task<EncodedAnswer> Txn(EncodedRequest request, ServerCallContext context)
     {
-        if (CheckTxn(request.Bytes.Span, out var isRead, out var isSerializable, out var answersPairs) is { } refused)
+        if (!TxnFields.TryRead(request.Bytes.Span, out var txn))
+            return Refuse(context, EtcdErrors.MalformedRequest);
+        if (RequestValidator.Check(txn, options.TxnOpsMax) is { } refused)
             return Refuse(context, refused);
-        return isRead ? ReadAsync(ReadKind.Txn, request.Bytes, isSerializable, context) : ProposeAsync(CommandKind.Txn, request.Bytes, answersPairs, context);
+        if (TxnClassification.IsReadOnly(txn))
+            return ReadAsync(ReadKind.Txn, request.Bytes, TxnClassification.IsSerializable(txn), context);
+        return quota.Allows(Quota.CostOf(txn)) ? ProposeAsync(CommandKind.Txn, request.Bytes, AnswerSize.HasPairs(txn), context) : RefuseForQuotaAsync(context);
     }
 
     private async Task<EncodedAnswer> Compact(EncodedRequest request, ServerCallContext context)
@@ -216,22 +221,11 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return RequestValidator.Check(range);
     }
 
-    private EtcdError? CheckTxn(ReadOnlySpan<byte> request, out bool isRead, out bool isSerializable, out bool answersPairs)
-    {
-        (isRead, isSerializable, answersPairs) = (false, false, false);
-        if (!TxnFields.TryRead(request, out var txn))
-            return EtcdErrors.MalformedRequest;
-        if (RequestValidator.Check(txn, options.TxnOpsMax) is { } error)
-            return error;
-        isRead = TxnClassification.IsReadOnly(txn);
-        isSerializable = isRead && TxnClassification.IsSerializable(txn);
-        answersPairs = !isRead && AnswerSize.HasPairs(txn);
-        return isRead ? null : quota.Check(Quota.CostOf(txn));
-    }
-
     /// <summary>A learner has no vote, so it answers only serializable reads, from its own data.</summary>
     private ValueTask<Reply> ConfirmReadAsync(GrpcCall call) =>
         node.Status.IsLearner ? new(new Reply { Error = EtcdErrors.NotSupportedForLearner }) : calls.AskAsync(call, NodeRequest.ReadIndex);
+
+    private async Task<EncodedAnswer> RefuseForQuotaAsync(ServerCallContext context) => context.Refuse(await quota.RefuseAsync().ConfigureAwait(false));
 
     private static Task<EncodedAnswer> Refuse(ServerCallContext context, EtcdError error) => Task.FromResult(context.Refuse(error));
 }

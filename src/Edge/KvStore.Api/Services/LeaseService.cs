@@ -32,7 +32,9 @@ internal sealed class LeaseService(
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        (quota.Check(Quota.LeaseGrantCostBytes) ?? await calls.Identity.CheckKnownAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        if (!quota.Allows(Quota.LeaseGrantCostBytes))
+            (await quota.RefuseAsync().ConfigureAwait(false)).ThrowIfRefused();
+        (await calls.Identity.CheckKnownAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         // Lease IDs are random: an ID must be new on every member, and clients must not guess the leases of others.
         var drawn = BitConverter.ToUInt64(System.Security.Cryptography.RandomNumberGenerator.GetBytes(sizeof(ulong)));
         var granted = LeaseRules.Resolve(new LeaseGrantFields(request.TTL, new LeaseId(request.ID)), _ttlSecondsMin, drawn);
