@@ -54,6 +54,16 @@ public abstract class MvccReader
         return IndexSearch.Count(_slabs, Root, in range, MainOf(at));
     }
 
+    /// <summary>The live keys of a range and their bytes, at the latest revision. The cost is O(log n). All members get the same result.</summary>
+    public RangeSize Measure(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
+    {
+        if (!end.IsEmpty)
+            return IndexSizes.Measure(_slabs, Root, new KeyBounds(key, end));
+        return IndexSearch.TryFind(_slabs, Root, key, out var newest) && !_slabs.Records[newest].IsTombstone
+            ? new RangeSize(1, KeyValueWire.LiveBytes(key.Length, in _slabs.Records[newest]))
+            : default;
+    }
+
     /// <summary>
     /// Appends the stored <c>mvccpb.KeyValue</c> of a version that this reader returned: <see cref="KeyVersion.StoredBytes"/>
     /// bytes, without tag and length.

@@ -42,6 +42,8 @@ internal sealed class IndexAudit
             var childHigh = slot + 1 < inner.Slots.Count ? _slabs.Keys[inner.Slots.Keys[slot + 1]].ToArray() : high;
             var child = Walk(inner.Slots.Targets[slot], height - 1, isTop: false, childLow, childHigh);
             Holds(child.Live == (long)inner.Live[slot]);
+            var target = inner.Slots.Targets[slot];
+            Holds(inner.Bytes[slot] == (height == 1 ? _slabs.Leaves[target].Bytes : _slabs.Inners[target].Total().Bytes));
             Holds(inner.LivenessChanged[slot] >= child.Changed);
             live += child.Live;
             changed = Math.Max(changed, child.Changed);
@@ -69,6 +71,7 @@ internal sealed class IndexAudit
             Holds(leaf.IsLive(slot) == !_slabs.Records[leaf.Slots.Targets[slot]].IsTombstone);
         }
 
+        Holds(leaf.Bytes == IndexSizes.BytesBetween(_slabs, in leaf, 0, leaf.Slots.Count));
         Holds(leaf.LivenessChanged >= changed);
         Holds((uint)((ulong)leaf.Live >> leaf.Slots.Count) == 0);
         return (leaf.LiveCount, changed);

@@ -283,6 +283,8 @@ internal sealed class StoreScript
     {
         var expected = Model.Range(key, end, effective);
         reader.Count(key, end, new Revision(at)).Should().Be(expected.Count);
+        if (at == 0)
+            reader.Measure(key, end).Should().Be(new RangeSize(expected.Count, expected.Sum(version => version.Key.Length + version.Value.Length)));
         var cursor = reader.Seek(key, end, new Revision(at));
         foreach (var version in expected)
         {

@@ -50,6 +50,7 @@ internal sealed class IndexLoader
         leaf.Slots.Keys[slot] = reference;
         leaf.Slots.Targets[slot] = newest;
         leaf.SetLive(slot, !_slabs.Records[newest].IsTombstone);
+        leaf.Bytes += KeyValueWire.LiveBytes(key.Length, in _slabs.Records[newest]);
         for (var record = newest; record != 0; record = _slabs.Records[record].Previous)
         {
             // The search goes back from the newest version, so it finds the latest creation or deletion first.
@@ -95,7 +96,7 @@ internal sealed class IndexLoader
         leaf.Slots.Refresh(_slabs.Keys);
         var separator = _leafLastKey == 0 ? 0 : AddSeparator(_slabs.Keys, _leafLastKey, leaf.Slots.Keys[0]);
         _leafLastKey = leaf.Slots.Keys[leaf.Slots.Count - 1];
-        _leaves.Add(new Child(_leaf, separator, leaf.LiveCount, leaf.LivenessChanged));
+        _leaves.Add(new Child(_leaf, separator, leaf.LiveCount, leaf.Bytes, leaf.LivenessChanged));
         _leaf = 0;
     }
 
@@ -114,16 +115,17 @@ internal sealed class IndexLoader
                 inner.Slots.Keys[slot] = slot == 0 ? 0 : children[i].Separator;
                 inner.Slots.Targets[slot] = children[i].Node;
                 inner.Live[slot] = (uint)children[i].Live;
+                inner.Bytes[slot] = children[i].Bytes;
                 inner.LivenessChanged[slot] = children[i].LivenessChanged;
             }
 
             inner.Slots.Refresh(_slabs.Keys);
-            var (live, changed) = inner.Total();
-            parents.Add(new Child(node, children[from].Separator, live, changed));
+            var (live, bytes, changed) = inner.Total();
+            parents.Add(new Child(node, children[from].Separator, live, bytes, changed));
         }
 
         return parents;
     }
 
-    private readonly record struct Child(uint Node, uint Separator, long Live, long LivenessChanged);
+    private readonly record struct Child(uint Node, uint Separator, long Live, long Bytes, long LivenessChanged);
 }

@@ -14,26 +14,33 @@ internal struct Inner
     /// <summary>For each child: the number of live keys below it.</summary>
     public Slots.UInt32Slots Live;
 
+    /// <summary>For each child: the bytes of the live keys below it and of their values.</summary>
+    public Int64Slots Bytes;
+
     /// <summary>The batch that created this copy. Only that batch may change it in place.</summary>
     public long Batch;
 
-    public readonly (long Live, long LivenessChanged) Total()
+    public readonly (long Live, long Bytes, long LivenessChanged) Total()
     {
         long live = 0;
+        long bytes = 0;
         long changed = 0;
         for (var slot = 0; slot < Slots.Count; slot++)
         {
             live += Live[slot];
+            bytes += Bytes[slot];
             changed = Math.Max(changed, LivenessChanged[slot]);
         }
 
-        return (live, changed);
+        return (live, bytes, changed);
     }
 
     public void OpenChild(int slot)
     {
         Span<long> changed = LivenessChanged;
         Span<uint> live = Live;
+        Span<long> bytes = Bytes;
+        bytes[slot..(Slots.Capacity - 1)].CopyTo(bytes[(slot + 1)..]);
         changed[slot..(Slots.Capacity - 1)].CopyTo(changed[(slot + 1)..]);
         live[slot..(Slots.Capacity - 1)].CopyTo(live[(slot + 1)..]);
     }
@@ -42,6 +49,8 @@ internal struct Inner
     {
         Span<long> changed = LivenessChanged;
         Span<uint> live = Live;
+        Span<long> bytes = Bytes;
+        bytes[(slot + 1)..].CopyTo(bytes[slot..]);
         changed[(slot + 1)..].CopyTo(changed[slot..]);
         live[(slot + 1)..].CopyTo(live[slot..]);
     }
@@ -53,6 +62,7 @@ internal struct Inner
         int end = destination.Slots.Count;
         ((ReadOnlySpan<long>)LivenessChanged).Slice(from, copied).CopyTo(((Span<long>)destination.LivenessChanged)[end..]);
         ((ReadOnlySpan<uint>)Live).Slice(from, copied).CopyTo(((Span<uint>)destination.Live)[end..]);
+        ((ReadOnlySpan<long>)Bytes).Slice(from, copied).CopyTo(((Span<long>)destination.Bytes)[end..]);
     }
 
     [InlineArray(Slots.Capacity)]
@@ -72,6 +82,9 @@ internal struct Leaf
 
     /// <summary>No key of this leaf was created or deleted after this main revision.</summary>
     public long LivenessChanged;
+
+    /// <summary>The bytes of the live keys of this leaf and of their values.</summary>
+    public long Bytes;
 
     /// <summary>One bit per slot: 1 if the key's newest version is not a tombstone.</summary>
     public uint Live;

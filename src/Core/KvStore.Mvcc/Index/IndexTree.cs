@@ -6,7 +6,7 @@ namespace KvStore.Mvcc;
 /// <remarks>
 /// I-1: only the batch that created a node changes it in place, because readers may see every other node.
 /// I-2: a node that is no longer needed is retired, and freed when no version that can see it is held.
-/// I-3: for each child, Live is the exact number of live keys below it, and LivenessChanged is never too low.
+/// I-3: for each child, Live and Bytes are the exact number and size of the live keys below it, and LivenessChanged is never too low.
 /// </remarks>
 internal sealed class IndexTree
 {
@@ -47,10 +47,12 @@ internal sealed class IndexTree
         var known = version.Previous != 0;
         var wasLive = known && !_slabs.Records[version.Previous].IsTombstone;
         var liveDelta = (version.IsTombstone ? 0 : 1) - (wasLive ? 1 : 0);
+        var bytesDelta = KeyValueWire.LiveBytes(key.Length, in version)
+            - (wasLive ? KeyValueWire.LiveBytes(key.Length, in _slabs.Records[version.Previous]) : 0);
         var livenessChanged = liveDelta != 0 || version.ChangesLiveness ? version.Main : 0;
         if (!known)
             MakeRoomAtTop();
-        ref var leaf = ref _slabs.Leaves[Descend(key, liveDelta, livenessChanged, inserting: !known)];
+        ref var leaf = ref _slabs.Leaves[Descend(key, liveDelta, bytesDelta, livenessChanged, inserting: !known)];
         var slot = leaf.Slots.LowerBound(key, _slabs.Keys, out var found);
         Check.That(found == known, "a version has a previous one if and only if the tree contains its key");
         if (found)
@@ -64,6 +66,7 @@ internal sealed class IndexTree
         }
 
         leaf.SetLive(slot, !version.IsTombstone);
+        leaf.Bytes += bytesDelta;
         leaf.LivenessChanged = Math.Max(leaf.LivenessChanged, livenessChanged);
         return leaf.Slots.Keys[slot];
     }
@@ -83,7 +86,7 @@ internal sealed class IndexTree
         }
     }
 
-    private uint Descend(ReadOnlySpan<byte> key, int liveDelta, long livenessChanged, bool inserting)
+    private uint Descend(ReadOnlySpan<byte> key, int liveDelta, int bytesDelta, long livenessChanged, bool inserting)
     {
         var node = Own(Root.Node, Root.Height);
         Root = Root with { Node = node };
@@ -99,6 +102,7 @@ internal sealed class IndexTree
 
             node = OwnChild(ref inner, slot, height - 1);
             inner.Live[slot] = (uint)(inner.Live[slot] + liveDelta);
+            inner.Bytes[slot] += bytesDelta;
             inner.LivenessChanged[slot] = Math.Max(inner.LivenessChanged[slot], livenessChanged);
         }
 
@@ -109,7 +113,7 @@ internal sealed class IndexTree
     {
         if (!SlotsOf(Root.Node, Root.Height).IsFull)
             return;
-        var (live, changed) = TotalOf(Root.Node, Root.Height);
+        var (live, bytes, changed) = TotalOf(Root.Node, Root.Height);
         var top = _slabs.Inners.Take();
         ref var inner = ref _slabs.Inners[top];
         inner = new Inner { Batch = Batch };
@@ -117,6 +121,7 @@ internal sealed class IndexTree
         inner.Slots.Count = 1;
         inner.Slots.Targets[0] = Root.Node;
         inner.Live[0] = (uint)live;
+        inner.Bytes[0] = bytes;
         inner.LivenessChanged[0] = changed;
         Root = new IndexRoot(top, Root.Height + 1);
         Check.That(Root.Height <= KeyCursor.HeightMax, "the height of the tree is at most KeyCursor.HeightMax");
@@ -143,6 +148,8 @@ internal sealed class IndexTree
         left.Slots.CopyTail(cut, ref right.Slots);
         left.Slots.Count = (short)cut;
         left.Live &= (1u << cut) - 1;
+        right.Bytes = IndexSizes.BytesBetween(_slabs, in right, 0, right.Slots.Count);
+        left.Bytes -= right.Bytes;
         left.Slots.Refresh(_slabs.Keys);
         right.Slots.Refresh(_slabs.Keys);
         separator = IndexLoader.AddSeparator(_slabs.Keys, left.Slots.Keys[cut - 1], right.Slots.Keys[0]);
@@ -231,6 +238,7 @@ internal sealed class IndexTree
     private void JoinLeaves(ref Leaf left, in Leaf right)
     {
         left.Live |= right.Live << left.Slots.Count;
+        left.Bytes += right.Bytes;
         left.LivenessChanged = Math.Max(left.LivenessChanged, right.LivenessChanged);
         right.Slots.CopyTail(0, ref left.Slots);
         left.Slots.Refresh(_slabs.Keys);
@@ -247,13 +255,14 @@ internal sealed class IndexTree
 
     private void SetTotals(ref Inner parent, int slot, int childHeight)
     {
-        var (live, changed) = TotalOf(parent.Slots.Targets[slot], childHeight);
+        var (live, bytes, changed) = TotalOf(parent.Slots.Targets[slot], childHeight);
         parent.Live[slot] = (uint)live;
+        parent.Bytes[slot] = bytes;
         parent.LivenessChanged[slot] = changed;
     }
 
-    private (long Live, long LivenessChanged) TotalOf(uint node, int height) => height == 0
-        ? (_slabs.Leaves[node].LiveCount, _slabs.Leaves[node].LivenessChanged)
+    private (long Live, long Bytes, long LivenessChanged) TotalOf(uint node, int height) => height == 0
+        ? (_slabs.Leaves[node].LiveCount, _slabs.Leaves[node].Bytes, _slabs.Leaves[node].LivenessChanged)
         : _slabs.Inners[node].Total();
 
     private ref Slots SlotsOf(uint node, int height)

@@ -29,6 +29,24 @@ public static class KeyValueWire
         SizeOfBytes(key) + SizeOfNumber(record.Created) + SizeOfNumber(record.Main) + SizeOfNumber(record.Version)
         + SizeOfBytes(value) + SizeOfNumber(record.Lease);
 
+    /// <summary>
+    /// The length of a version's key plus that of its value; zero for a tombstone. It is the reverse of <see cref="SizeOf"/>, so no
+    /// value is read. Unlike the stored size, it does not grow with the revision.
+    /// </summary>
+    internal static int LiveBytes(int keyBytes, in VersionRecord record)
+    {
+        if (record.IsTombstone)
+            return 0;
+        var numbers = SizeOfNumber(record.Created) + SizeOfNumber(record.Main) + SizeOfNumber(record.Version) + SizeOfNumber(record.Lease);
+        var lengthAndValue = record.StoredBytes - (1 + Wire.VarintSize((ulong)keyBytes) + keyBytes) - numbers - 1;
+        if (lengthAndValue <= 0)
+            return keyBytes;
+        var lengthBytes = 1;
+        while (Wire.VarintSize((ulong)(lengthAndValue - lengthBytes)) > lengthBytes)
+            lengthBytes++;
+        return keyBytes + lengthAndValue - lengthBytes;
+    }
+
     /// <summary>Writes the pair of a put to a span of exactly its size.</summary>
     internal static void Write(Span<byte> destination, ReadOnlySpan<byte> key, in VersionRecord record, ReadOnlySpan<byte> value)
     {
