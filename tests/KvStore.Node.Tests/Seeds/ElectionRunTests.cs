@@ -22,6 +22,28 @@ public sealed class ElectionRunTests
     }
 
     [Fact]
+    public void LeaderCutOff_RoundTripsOf50Milliseconds_APutWaitsAtMost1200()
+    {
+        var figures = ElectionRun.LoseLeaders(seed: 1, members: 3, Far / 2, jitter: Far / 10, times: 11, LeaderLoss.CutOff);
+        figures.UntilPut.Order().ElementAt(5).Should().BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.2));
+    }
+
+    /// <summary>Calls that require a leader wait for the next one only if the status says that the last was lost a moment ago.</summary>
+    [Fact]
+    public void LeaderKilled_TheStatusSaysSinceWhen_UntilTheNextLeads()
+    {
+        var cluster = TestCluster.Found(3, seed: 1);
+        var leader = cluster.Leader();
+        cluster.UntilConverged();
+        leader.Kill();
+        cluster.Until(() => cluster.Alive.Any(static member => !member.Status.HasLeader), "a member without a leader");
+        var member = cluster.Alive.First(static member => !member.Status.HasLeader);
+        (member.Node!.Now - member.Status.LeaderLostAt).Should().BeCloseTo(TimeSpan.Zero, TestMember.TickInterval);
+        cluster.Until(() => member.Status.HasLeader, "the next leader");
+        member.Status.LeaderLostAt.Should().BeNull();
+    }
+
+    [Fact]
     public void LeaderEnded_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote()
     {
         var figures = ElectionRun.LoseLeaders(seed: 2, members: 3, Far, jitter: Far / 10, times: 12, LeaderLoss.Ended);

@@ -22,6 +22,12 @@ public sealed class NodeRunTests
         report.Shortfalls.Should().BeEmpty();
     }
 
+    /// <summary>At 3d73959, a member joined late in these, and its snapshot arrived before its first tick.</summary>
+    [Theory]
+    [InlineData(7011668)]
+    [InlineData(7013763)]
+    public void Seed_ThatFailedOnce_Passes(ulong seed) => NodeRun.Run(seed).Failure.Should().BeNull();
+
     private static RunResult Run(int seed)
     {
         var result = NodeRun.Run((ulong)seed);

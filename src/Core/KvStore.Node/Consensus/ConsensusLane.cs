@@ -379,7 +379,12 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void NoteWhetherLeaderGoes() => _admission.IsLeaderGoing = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
 
-    private void Publish() => _status.Publish(_raft, _peers.Cluster, _admission, _publisher.IsDone);
+    private void Publish()
+    {
+        // Raft may have given up its leader since the last Ready. Without the time of that loss, calls would be refused at once.
+        _status.OnLeaderChanged(_raft.Leader, _now);
+        _status.Publish(_raft, _peers.Cluster, _admission, _publisher.IsDone);
+    }
 
     private void CampaignIfAlone()
     {
