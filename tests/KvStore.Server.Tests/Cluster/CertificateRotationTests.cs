@@ -80,6 +80,8 @@ public sealed class CertificateRotationTests
         using var late = cluster.Connect(cluster.Members);
         await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
         await cluster.Members[0].UntilLoggedAsync("is revoked");
+        var ctl = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), "--dial-timeout=1m", "--command-timeout=8s", "get", "a"]);
+        ctl.Errors.Should().Contain("it may have refused the client certificate");
         using var peer = new GrpcChannel(
             $"https://127.0.0.1:{cluster.Members[0].PeerPort}", new GrpcChannelOptions { Tls = cluster.ClientTls() });
         await Awaiting(() => peer.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();

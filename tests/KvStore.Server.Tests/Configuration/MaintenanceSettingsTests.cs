@@ -6,11 +6,12 @@ public sealed class MaintenanceSettingsTests
     [InlineData("periodic", "0", 0, 0)]
     [InlineData("periodic", "1", 3600, 0)]
     [InlineData("periodic", "24", 86400, 0)]
+    [InlineData("periodic", "999999", 3_599_996_400, 0)]
     [InlineData("periodic", "30m", 1800, 0)]
     [InlineData("periodic", "1h30m", 5400, 0)]
     [InlineData("revision", "1000", 0, 1000)]
     [InlineData("revision", "0", 0, 0)]
-    public void Retention_IsReadAsByEtcd(string mode, string retention, int seconds, long revisions)
+    public void Retention_IsReadAsByEtcd(string mode, string retention, long seconds, long revisions)
     {
         var settings = Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}");
         (settings.RetainedTime, settings.RetainedRevisions).Should().Be((TimeSpan.FromSeconds(seconds), revisions));

@@ -96,6 +96,9 @@ public sealed class SavedConfigFileTests : IDisposable
         ["a number and its unit"] = (Replaced(": 200\n", ": 200 ms\n"), 4, "not \"200 ms\""),
         ["neither yes nor no"] = (Replaced("false", "maybe"), 7, "pre-vote: expected true or false, not \"maybe\""),
         ["an underscore in a key"] = (Replaced("data-dir", "data_dir"), 3, "unknown key data_dir; did you mean data-dir?"),
+        ["a guessed key"] = (Replaced("data-dir", "data-directory"), 3, "unknown key data-directory; did you mean data-dir?"),
+        ["everything below a heading"] = (static text => Utf8(("etcd:\n" + text).Replace("\n", "\n  ", StringComparison.Ordinal)), 1, "the keys below etcd have no effect"),
+        ["a block in two parts"] = (static text => Utf8(text + "peer-transport-security:\n  auto-tls: true\n"), 16, "is also in line 12, with other keys; join the two blocks"),
         ["a slip in a key"] = (Replaced("data-dir", "data-dri"), 3, "unknown key data-dri; did you mean data-dir?"),
         ["a slip in the key of a block"] = (Replaced("allowed-cn", "alowed-cn"), 13, "unknown key peer-transport-security.alowed-cn; did you mean peer-transport-security.allowed-cn?"),
         ["a long dash in a key"] = (Replaced("data-dir", "data–dir"), 3, "did you mean data-dir?"),
@@ -151,6 +154,16 @@ public sealed class SavedConfigFileTests : IDisposable
     {
         var odd = Directory.CreateDirectory(_folder.Combine("“Mu\u0308ller” – 1")).FullName;
         Read(text => Utf8(text.Replace(_folder.Combine("Müller"), odd, StringComparison.Ordinal))).DataDirectory.Should().Be(odd);
+    }
+
+    [Theory]
+    [InlineData("data-path: other", "data-path is unknown; ignoring it (line 2)")]
+    [InlineData("client-crl-file: crl.pem", "(line 2); to set this flag, use client-transport-security.crl-file")]
+    public void UnknownKey_BesideTheDataDirectory_GetsAWarning(string line, string warning)
+    {
+        var path = _folder.Combine("etcd.yml");
+        File.WriteAllText(path, "data-dir: data\n" + line);
+        ConfigFile.Read(path).Warnings.Should().ContainSingle().Which.Should().EndWith(warning);
     }
 
     private static byte[] Utf8(string text) => Encoding.UTF8.GetBytes(text);

@@ -96,6 +96,14 @@ public sealed class TypedValueTests
         (options.CompactionPause ?? TimeSpan.Zero).Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(LongTimes.TimerMax);
     }
 
+    /// <summary>Without a number, the node decides by bytes how much of its log it keeps.</summary>
+    [Fact]
+    public void CatchUpEntries_AreLimitedOnlyByTheFlag()
+    {
+        Read([]).SnapshotCatchUpEntries.Should().BeNull();
+        Read(["--snapshot-catchup-entries=5000"]).SnapshotCatchUpEntries.Should().Be(5000);
+    }
+
     [Theory]
     [InlineData("discovery-dial-timeout")]
     [InlineData("discovery-request-timeout")]

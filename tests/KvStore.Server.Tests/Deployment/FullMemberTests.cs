@@ -60,6 +60,32 @@ public sealed class FullMemberTests
         judged.ExitCode.Should().Be(0, judged.Output + judged.Errors);
     }
 
+    [Fact]
+    public async Task Defragment_AfterACompaction_ShrinksTheFiles()
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
+        using var http = new HttpClient();
+        var (random, value) = (new Random(1), new byte[400_000]);
+        for (var i = 0; i < 10; i++)
+        {
+            random.NextBytes(value);
+            await AskAsync(http, member, "/v3/kv/put", $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(value)}}"}""");
+        }
+
+        (await DefragmentedBytesAsync()).Should().BeGreaterThan(10 * value.Length);
+        await AskAsync(http, member, "/v3/kv/compaction", """{"revision":"11"}""");
+        (await DefragmentedBytesAsync()).Should().BeInRange(value.Length, 2 * value.Length);
+
+        async Task<double> DefragmentedBytesAsync()
+        {
+            await AskAsync(http, member, "/v3/maintenance/defragment", "{}");
+            return (await MetricsPage.ReadAsync(http, member))["kvstore_store_files_size_in_bytes"];
+        }
+    }
+
     /// <summary>Compresses to nothing: the files on disk say little about the quota.</summary>
     private static string Put { get; } = $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[400_000])}}"}""";
 

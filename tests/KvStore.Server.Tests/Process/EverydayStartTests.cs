@@ -40,6 +40,22 @@ public sealed class EverydayStartTests
         (await member.IsHealthyAsync()).Should().BeTrue();
     }
 
+    [Fact]
+    public async Task Member_WhoseTimesAreAllForEver_ServesAUser()
+    {
+        using var folder = new TestFolder();
+        var times = ServerOptions.Flags.All.OfType<ServerFlag<TimeSpan>>().Select(static flag => $"--{flag.Name}=2562047h");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server, folder.Combine("data"), [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]);
+        member.Start();
+        await member.UntilReadyAsync(Patience);
+        foreach (var command in (string[])["user add root:pw", "auth enable", "--user root:pw put k v"])
+        {
+            var done = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. command.Split(' ')]);
+            done.ExitCode.Should().Be(0, done.Errors);
+        }
+    }
+
     /// <summary>A shell lets what it starts with "&amp;" ignore interrupts; scripts end their members by one all the same.</summary>
     [Fact]
     public async Task Signals_MeanWhatTheyMeanToEtcd()

@@ -18,6 +18,9 @@ internal sealed class ConfigFile
     private readonly Dictionary<string, long> _lines = new(StringComparer.Ordinal);
     private readonly List<string> _warnings = [];
 
+    /// <summary>The error for an ignored key that seems to name the data directory. It counts only if no known key does.</summary>
+    private ConfigurationException? _lostDirectory;
+
     private ConfigFile(string path) => _path = path;
 
     /// <exception cref="ConfigurationException">The file cannot be read, or its meaning is not clear.</exception>
@@ -28,6 +31,8 @@ internal sealed class ConfigFile
             file.ReadBlock(root, "");
         else
             file._warnings.Add($"the configuration file {path} is empty; using the defaults");
+        if (file._lostDirectory is { } lost && !file._values.ContainsKey(ServerOptions.DataDirFlag.Name))
+            throw lost;
         return new ConfigFileContent(file._values, file._lines, file._warnings);
     }
 
@@ -81,6 +86,9 @@ internal sealed class ConfigFile
             return;
         if (earlier.Key.Text != entry.Key.Text)
             throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"));
+        // etcd would drop the whole first block, and with it perhaps the check of certificates.
+        if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && earlier.Value.Entries?.Any(first => entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true) == true)
+            throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, with other keys; join the two blocks"));
         _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {key} is in lines {earlier.Key.Line} and {entry.Key.Line}; using the last one"));
     }
 
@@ -116,8 +124,18 @@ internal sealed class ConfigFile
         }
         else
         {
-            _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {written} is unknown; ignoring it (line {line})"));
+            Ignore(written, line, value);
         }
+    }
+
+    private void Ignore(string key, long line, ConfigNode value)
+    {
+        var advice = ConfigFileKeys.KeyOfFlag(key.ToLowerInvariant()) is { } own ? $"; to set this flag, use {own}" : "";
+        _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {key} is unknown; ignoring it (line {line}){advice}"));
+        if (ConfigFileKeys.MayNameData(key))
+            _lostDirectory ??= Refusal(line, $"unknown key {key}; did you mean data-dir?");
+        else if (value.Entries?.Any(static entry => ConfigFileKeys.MayNameData(entry.Key.Text ?? "")) == true)
+            _lostDirectory ??= Refusal(line, $"the keys below {key} have no effect: remove this line, and move them to the start of their lines");
     }
 
     /// <summary>The value in the form that the flag accepts.</summary>

@@ -55,6 +55,12 @@ internal static class ConfigFileKeys
         return path != name && FlagOf(name) is not null ? "move it out of the block, to the start of a line" : null;
     }
 
+    /// <summary>The key that sets the flag of this name, or null.</summary>
+    public static string? KeyOfFlag(string name) => ServerOptions.Flags.Find(name) is { FileKey.Length: > 0 } flag ? flag.FileKey : null;
+
+    /// <summary>True for data-dir, and for what people write when they guess that key.</summary>
+    public static bool MayNameData(string key) => Letters(key) is "data" or "datadir" or "datadirectory" or "datapath" or "datafolder";
+
     private static string Letters(string path) => string.Concat(path.Where(static c => char.IsAsciiLetterOrDigit(c) || c == '.')).ToLowerInvariant();
 
     private static bool IsSlip(string typed, string meant)

@@ -56,8 +56,8 @@ internal sealed record MaintenanceSettings
     private static TimeSpan ReadTime(Settings settings)
     {
         var text = settings.Get(AutoCompactionRetentionFlag);
-        if (TryReadNumber(text, out var hours))
-            return hours <= (long)TimeSpan.FromDays(36500).TotalHours ? TimeSpan.FromHours(hours) : throw Refused(settings);
+        if (TryReadNumber(text, out _))
+            text += "h";
         return GoDuration.TryParse(text, out var time) && (time == TimeSpan.Zero || time >= TimeSpan.FromSeconds(1)) ? time : throw Refused(settings);
     }
 
