@@ -11,14 +11,14 @@ namespace KvStore.Benchmarks;
 /// </summary>
 internal static class ClientRun
 {
-    private const int Rounds = 9;
+    private const int Rounds = 61;
 
     /// <summary>Rounds that do not count, in which the JIT compiler optimizes the code.</summary>
-    private const int WarmRounds = 3;
+    private const int WarmRounds = 25;
 
     private const int Watches = 20;
 
-    private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(350);
+    private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(70);
     private static readonly string Value = new('v', 256);
 
     public static async Task<int> RunAsync(string program)
