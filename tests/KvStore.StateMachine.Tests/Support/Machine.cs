@@ -138,7 +138,7 @@ internal sealed class Machine : IDisposable
 
     public void SweepAll()
     {
-        while (Keys.Sweep.Next(1000) is SweepProgress.More)
+        while (Keys.Sweep.Next(1000) is SweepProgress.More or SweepProgress.Finished)
         {
         }
     }
