@@ -161,6 +161,12 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public Action GiveUp() => LocalExchange is { } local ? local.GiveUp : _http.Abort;
 
+    /// <summary>
+    /// Call this before a unary call waits for long, so that its request does not fill the connection's flow-control window.
+    /// <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
+    /// </summary>
+    public void DetachRequest() => _request!.Detach();
+
     /// <summary>The call of the package's context.</summary>
     public static GrpcCall Of(ServerCallContext context) => (GrpcCall)context.GetHttpContext().Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
 

@@ -69,6 +69,19 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
     public void Release()
     {
         ReturnRented();
+        OpenWindow();
+    }
+
+    /// <summary>As <see cref="Release"/>, but keeps a copy of <see cref="Message"/>.</summary>
+    public void Detach()
+    {
+        if (_rented is null)
+            Message = Message.ToArray();
+        OpenWindow();
+    }
+
+    private void OpenWindow()
+    {
         if (!_holdsBuffer)
             return;
         try
