@@ -2,6 +2,7 @@ using Google.Protobuf;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
 using KvStore.Protocol.Snapshots;
 using KvStore.Simulation;
 
@@ -163,7 +164,7 @@ public sealed class ReplicaTests
         }
     }
 
-    // Every third log has users and roles, and callers in its commands.
+    // Every third log has users and roles, and callers in its commands. Every second log has limits.
     private static List<LogEntry> RandomLog(ulong seed)
     {
         var prng = new Prng(seed);
@@ -177,6 +178,15 @@ public sealed class ReplicaTests
             if (auth is not null && prng.Chance(1, 4))
             {
                 log.Add(auth.Next(index));
+                continue;
+            }
+
+            if (seed % 2 == 0 && prng.Chance(1, 15))
+            {
+                var prefix = requests.Put().Key;
+                log.Add(prng.Chance(1, 3)
+                    ? Machine.Entry(index, CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = prefix })
+                    : Machine.Entry(index, CommandKind.LimitSet, new LimitSetRequest { Prefix = prefix, Keys = prng.Below(2), Bytes = prng.Below(7) }));
                 continue;
             }
 

@@ -29,6 +29,9 @@ public interface IKvNode
     /// </summary>
     bool IsCurrent(AuthTable table);
 
+    /// <summary>The limits by prefix after the last commit.</summary>
+    LimitTable Limits { get; }
+
     WatchStatistics Watch { get; }
 
     /// <summary>The estimated size of the store's files.</summary>

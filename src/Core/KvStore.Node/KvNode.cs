@@ -98,6 +98,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public AppliedStatus Applied => _stores.Applied;
 
+    public LimitTable Limits => _stores.Limits;
+
     public AuthTable Auth => _stores.Auth;
 
     public WatchStatistics Watch => _watchLane.Statistics;

@@ -30,11 +30,12 @@ public sealed class Applier
     private readonly AlarmApplier _alarms;
     private readonly ClusterApplier _cluster;
     private readonly AuthApplier _auth;
+    private readonly LimitApplier _limits;
     private long _leasesGranted;
     private long _leasesRevoked;
     private ByteWriter _body = new(4096);
 
-    /// <summary>Loads leases, members, alarms and users from the store of <paramref name="keys"/>.</summary>
+    /// <summary>Loads leases, members, alarms, limits and users from the store of <paramref name="keys"/>.</summary>
     public Applier(MvccStore keys, IOrderedStore store, ApplierOptions options, ITraceSink trace)
     {
         Check.That(options.ResponseBytesMax > 0, "ResponseBytesMax is positive");
@@ -44,8 +45,9 @@ public sealed class Applier
         Committed = State;
         Leases = new Lessor(options.Leases);
         LeaseRecords.Load(store, _writer, Leases);
-        _keys = new KvApplier(_writer, Leases);
-        _txns = new TxnApplier(_writer, _keys, options.ResponseBytesMax);
+        _limits = new LimitApplier(_writer, store);
+        _keys = new KvApplier(_writer, Leases, _limits);
+        _txns = new TxnApplier(_writer, _keys, _limits, options.ResponseBytesMax);
         _leases = new LeaseApplier(_writer, Leases, trace);
         _alarms = new AlarmApplier(_writer, AlarmTable.Load(store));
         _cluster = new ClusterApplier(_writer, store);
@@ -61,6 +63,8 @@ public sealed class Applier
     public Lessor Leases { get; }
 
     public AlarmTable Alarms => _alarms.Table;
+
+    public LimitTable Limits => _limits.Table;
 
     public ClusterState Cluster => _cluster.State;
 
@@ -152,6 +156,10 @@ public sealed class Applier
                 return _leases.ApplyCheckpoint(command.Operation);
             case CommandKind.Alarm:
                 return _alarms.Apply(command.Operation, _body);
+            case CommandKind.LimitSet:
+                return _limits.ApplySet(command.Operation, _body);
+            case CommandKind.LimitRemove:
+                return _limits.ApplyRemove(command.Operation);
             default:
                 return AuthApplier.Handles(command.Kind) ? _auth.Apply(command, index, _body) : _cluster.Apply(command);
         }

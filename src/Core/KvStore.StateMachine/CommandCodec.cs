@@ -76,6 +76,8 @@ public enum CommandKind
     RoleDelete = 39,
     RoleGrantPermission = 40,
     RoleRevokePermission = 41,
+    LimitSet = 50,
+    LimitRemove = 51,
 }
 
 /// <summary>Creates the data of a log entry of kind Command. The request's bytes stay as the client sent them.</summary>

@@ -19,6 +19,12 @@ public static class StateTables
     /// <summary>The complete key. The value is: enabled (one byte), revision (8 bytes big-endian).</summary>
     public static ReadOnlySpan<byte> AuthState => "as"u8;
 
+    /// <summary>
+    /// Followed by the prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the auth table on purpose: releases
+    /// without limits refuse a store with unknown records there. They would ignore a new table, and accept writes that others refuse.
+    /// </summary>
+    public static ReadOnlySpan<byte> Limits => "aq"u8;
+
     /// <summary>Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these keys.</summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
@@ -30,6 +36,7 @@ public static class StateTables
     {
         AlarmTable.Load(store);
         AuthRecords.Load(store);
+        LimitTable.Load(store);
         ClusterRecords.LoadMembers(store);
         ClusterRecords.LoadClusterId(store);
         return LeaseRecords.AreReadable(store);

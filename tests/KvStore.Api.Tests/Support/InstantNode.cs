@@ -61,6 +61,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public AuthTable Auth => _applier.Auth;
 
+    public LimitTable Limits => _applier.Limits;
+
     public WatchStatistics Watch => _watch.Statistics;
 
     /// <summary>Whether the inbox takes anything.</summary>

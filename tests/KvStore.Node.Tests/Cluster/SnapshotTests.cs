@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Simulation;
 
@@ -28,6 +29,24 @@ public sealed class SnapshotTests
         AssertSameStore(cluster, leader, late);
         cluster.AwaitOk(late, late.Put("z", "9"));
         late.Get("z").Should().Be("9");
+    }
+
+    [Fact]
+    public void LateMember_GetsTheLimits_AndRefusesAlike()
+    {
+        var cluster = TestCluster.Found(3, seed: 1, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        var limit = new Protocol.PrefixLimits.LimitSetRequest { Prefix = ByteString.CopyFromUtf8("limited/"), Bytes = 20 };
+        cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.LimitSet, limit.ToByteArray()));
+        for (var i = 0; i < 30; i++)
+            cluster.AwaitOk(leader, leader.Put("limited/1", "value"));
+        cluster.Run(TimeSpan.FromSeconds(5));
+        late.Start();
+        cluster.UntilConverged();
+        late.Traced.Should().NotContain(traced => traced.Kind == TraceKind.EntryApplied && traced.A == (ulong)StateMachine.CommandKind.LimitSet);
+        late.Node!.Limits.All.Should().ContainSingle();
+        foreach (var member in cluster.Members)
+            cluster.Await(member, member.Put("limited/2", "v")).Error!.Text.Should().Contain("it would have 24 bytes, the limit is 20");
     }
 
     [Fact]

@@ -41,7 +41,7 @@ internal sealed class ApplyTimes(TimeProvider time)
         CommandKind.MemberAttributes => "ClusterMemberAttrSet",
         CommandKind.ClusterVersion => "ClusterVersionSet",
         CommandKind.Downgrade => "DowngradeInfoSet",
-        >= CommandKind.UserAdd => "Auth" + kind,
+        >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => "Auth" + kind,
         _ => kind.ToString(),
     };
 }

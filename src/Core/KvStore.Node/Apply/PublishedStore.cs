@@ -20,11 +20,15 @@ internal sealed class PublishedStore(OpenStore store)
 
     private volatile AuthTable _auth = AuthTable.Empty;
 
+    private volatile LimitTable _limits = LimitTable.Empty;
+
     private ApplyCounts _countsOfReplacedStores;
 
     public AppliedStatus Applied => _applied;
 
     public AuthTable Auth => _auth;
+
+    public LimitTable Limits => _limits;
 
     public OpenStore Current => _current;
 
@@ -53,6 +57,7 @@ internal sealed class PublishedStore(OpenStore store)
         _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
         _announced = applier.Auth;
         _auth = applier.Auth;
+        _limits = applier.Limits;
     }
 }
 

@@ -15,6 +15,9 @@ internal static class EtcdFile
     /// <summary>main(8) '_' sub(8), followed by 't' for a deletion → the pair.</summary>
     public const string Keys = "key";
 
+    /// <summary>Prefix → <c>kvstore.limits.Limit</c>. Only in files with limits; etcd ignores it.</summary>
+    public const string Limits = "kvstoreLimits";
+
     public const string Leases = "lease";
 
     /// <summary>AlarmMember → nothing.</summary>

@@ -117,6 +117,14 @@ public sealed class SnapshotImage
         foreach (var _ in WriteKeys(store, file))
             yield return default;
         file.EndBucket();
+        if (!LimitTable.Load(store).IsEmpty)
+        {
+            file.BeginBucket(Name(EtcdFile.Limits));
+            foreach (var _ in Copy(store, StateTables.Limits.ToArray(), file))
+                yield return default;
+            file.EndBucket();
+        }
+
         file.BeginBucket(Name(EtcdFile.Leases));
         foreach (var _ in Copy(store, StateTables.Leases.ToArray(), file))
             yield return default;

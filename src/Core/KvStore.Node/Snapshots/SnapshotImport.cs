@@ -44,6 +44,7 @@ internal sealed class SnapshotImport
         import.NoteOrphans();
         import.Copy(EtcdFile.Users, StateTables.Users, StateTables.IsUser);
         import.Copy(EtcdFile.Roles, StateTables.Roles, StateTables.IsRole);
+        import.Copy(EtcdFile.Limits, StateTables.Limits, LimitTable.IsRecord);
         import.CopyAuthState();
         import.CopyAlarms();
         var revision = import.FinishCompaction(bump);

@@ -56,6 +56,8 @@ internal sealed class AuthApplier
             // The primary revokes expired leases itself. Only such a command has no request id.
             case CommandKind.LeaseRevoke when !command.Request.IsNone:
                 return LeaseApplier.TryReadId(command.Operation, out var lease) ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases) : null;
+            case CommandKind.LimitSet or CommandKind.LimitRemove:
+                return Table.CheckRoot(caller);
             case CommandKind.Authenticate:
                 return null;
             default:

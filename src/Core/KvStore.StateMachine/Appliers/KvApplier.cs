@@ -13,18 +13,20 @@ internal sealed class KvApplier
 
     private readonly MvccWriter _writer;
     private readonly Lessor _leases;
+    private readonly LimitApplier _limits;
     private readonly ByteWriter _scratch = new();
 
-    public KvApplier(MvccWriter writer, Lessor leases)
+    public KvApplier(MvccWriter writer, Lessor leases, LimitApplier limits)
     {
         _writer = writer;
         _leases = leases;
+        _limits = limits;
     }
 
     /// <summary>Applies a Put outside of a transaction. <paramref name="body"/> is null if no call waits for the response.</summary>
     public EtcdError? ApplyPut(in PutFields put, ByteWriter? body)
     {
-        if (CheckPut(put) is { } error)
+        if ((CheckPut(put) ?? _limits.Refusal(put)) is { } error)
             return error;
         _writer.BeginTxn();
         var result = Put(put);
@@ -48,7 +50,7 @@ internal sealed class KvApplier
         return answered ? null : EtcdErrors.ResponseTooLarge;
     }
 
-    /// <summary>Checks everything that can refuse a put, using the state before the first write of its transaction.</summary>
+    /// <summary>Checks everything that can refuse a put except limits, using the state before the first write of its transaction.</summary>
     public EtcdError? CheckPut(in PutFields put)
     {
         if (RequestValidator.Check(put) is { } malformed)

@@ -12,6 +12,7 @@ internal sealed class TxnApplier
 {
     private readonly MvccWriter _writer;
     private readonly KvApplier _keys;
+    private readonly LimitApplier _limits;
     private readonly int _bodyBytesMax;
     private readonly TxnPath _path = new();
 
@@ -23,10 +24,11 @@ internal sealed class TxnApplier
     private long _bytes;
     private bool _tooLarge;
 
-    public TxnApplier(MvccWriter writer, KvApplier keys, int bodyBytesMax)
+    public TxnApplier(MvccWriter writer, KvApplier keys, LimitApplier limits, int bodyBytesMax)
     {
         _writer = writer;
         _keys = keys;
+        _limits = limits;
         _bodyBytesMax = bodyBytesMax;
     }
 
@@ -53,6 +55,8 @@ internal sealed class TxnApplier
             return error;
         if (_bytes + BytesOfRanges() > _writer.CommandBytesMax)
             return EtcdErrors.RequestTooLarge;
+        if (_limits.Refusal(txn, _path) is { } exceeded)
+            return exceeded;
 
         _place = 0;
         _tooLarge = false;

@@ -60,6 +60,8 @@ internal static class AuthRecords
         while (scan.MoveNext())
         {
             Check.That(scan.Key.Length >= 2, "a record of the auth table has a kind");
+            if (scan.Key.StartsWith(StateTables.Limits))
+                continue;
             switch (scan.Key[1])
             {
                 case UserKind:

@@ -1,0 +1,111 @@
+using System.Linq;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.Protocol.PrefixLimits;
+
+namespace KvStore.StateMachine;
+
+/// <summary>
+/// The limits by prefix. Immutable: a change creates a new table, so any thread may read it. The use of a prefix is not stored,
+/// because the index knows it (ADR 0036).
+/// </summary>
+public sealed class LimitTable
+{
+    /// <summary>Each limit has eight series of metrics, and each change builds the table again.</summary>
+    public const int LimitsMax = 1000;
+
+    /// <summary>Errors contain the prefix, and clients accept only 8 KiB of headers.</summary>
+    public const int PrefixBytesMax = 256;
+
+    public static readonly LimitTable Empty = new([]);
+
+    private readonly PrefixLimit[] _limits;
+
+    private LimitTable(List<Limit> records)
+    {
+        records.Sort(static (one, other) => one.Prefix.Span.SequenceCompareTo(other.Prefix.Span));
+        _limits = new PrefixLimit[records.Count];
+        for (var i = 0; i < _limits.Length; i++)
+            _limits[i] = new PrefixLimit(records[i], Containing(records[i].Prefix.Span, i - 1));
+    }
+
+    /// <summary>In the order of their prefixes.</summary>
+    public IReadOnlyList<PrefixLimit> All => _limits;
+
+    public bool IsEmpty => _limits.Length == 0;
+
+    /// <summary>The limit with the longest prefix of a key. <see cref="PrefixLimit.Outer"/> leads to the key's other limits.</summary>
+    public PrefixLimit? Innermost(ReadOnlySpan<byte> key)
+    {
+        int low = 0, high = _limits.Length;
+        while (low < high)
+        {
+            var middle = (low + high) >> 1;
+            if (_limits[middle].Prefix.Span.SequenceCompareTo(key) <= 0)
+                low = middle + 1;
+            else
+                high = middle;
+        }
+
+        return Containing(key, low - 1);
+    }
+
+    /// <summary>The limit of exactly this prefix.</summary>
+    public PrefixLimit? Find(ReadOnlySpan<byte> prefix) => Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
+
+    /// <summary>The reason why a request cannot be applied to this table; otherwise null and the limit that it results in.</summary>
+    public EtcdError? CheckSet(LimitSetRequest request, out Limit record)
+    {
+        var before = Find(request.Prefix.Span);
+        record = new Limit
+        {
+            Prefix = request.Prefix,
+            Keys = request.HasKeys ? request.Keys : before?.Keys ?? 0,
+            Bytes = request.HasBytes ? request.Bytes : before?.Bytes ?? 0,
+            WritesPerSecond = request.HasWritesPerSecond ? request.WritesPerSecond : before?.WritesPerSecond ?? 0,
+        };
+        return Validate(record) ?? (before is null && _limits.Length >= LimitsMax ? LimitErrors.TooManyLimits : null);
+    }
+
+    /// <summary>True if a stored or imported record is a valid limit of this prefix.</summary>
+    public static bool IsRecord(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> value) =>
+        Limit.Parser.TryParse(value, out var record) && prefix.SequenceEqual(record.Prefix.Span) && Validate(record) is null;
+
+    public static LimitTable Load(IOrderedStore store)
+    {
+        var records = new List<Limit>();
+        var table = StateTables.Limits;
+        using var scan = store.Scan(table, [table[0], (byte)(table[1] + 1)]);
+        while (scan.MoveNext())
+        {
+            Check.That(IsRecord(scan.Key[table.Length..], scan.Value), "a stored limit is valid");
+            records.Add(Limit.Parser.ParseFrom(scan.Value));
+        }
+
+        return new LimitTable(records);
+    }
+
+    internal LimitTable With(Limit record) => new([.. RecordsExcept(Find(record.Prefix.Span)), record]);
+
+    internal LimitTable Without(PrefixLimit removed) => new([.. RecordsExcept(removed)]);
+
+    private IEnumerable<Limit> RecordsExcept(PrefixLimit? removed) => _limits.Where(limit => limit != removed).Select(static limit => limit.Record);
+
+    /// <summary>Every prefix of a key is also a prefix of the last limit that sorts at or before the key.</summary>
+    private PrefixLimit? Containing(ReadOnlySpan<byte> key, int lastBefore)
+    {
+        var limit = lastBefore < 0 ? null : _limits[lastBefore];
+        while (limit is not null && !key.StartsWith(limit.Prefix.Span))
+            limit = limit.Outer;
+        return limit;
+    }
+
+    private static EtcdError? Validate(Limit record) => record switch
+    {
+        { Prefix.Length: 0 or > PrefixBytesMax } => LimitErrors.InvalidPrefix,
+        { Keys: < 0 } or { Bytes: < 0 } or { WritesPerSecond: < 0 } => LimitErrors.Negative,
+        { Keys: 0, Bytes: 0, WritesPerSecond: 0 } => LimitErrors.NothingLimited,
+        _ => null,
+    };
+}
