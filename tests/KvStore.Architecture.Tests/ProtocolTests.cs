@@ -5,6 +5,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
+using KvStore.Protocol.PrefixLimits;
 using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Architecture.Tests;
@@ -25,7 +26,7 @@ public sealed class ProtocolTests
     private static FileDescriptor[] Files() =>
     [
         RpcReflection.Descriptor, KvReflection.Descriptor, AuthReflection.Descriptor, ElectionReflection.Descriptor,
-        LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor,
+        LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor,
     ];
 
     private static IEnumerable<string> Describe(FileDescriptor file)

@@ -9,6 +9,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Architecture.Tests;
 
@@ -46,7 +47,7 @@ public sealed class RpcTests : IDisposable
     }
 
     private static FileDescriptor[] Files() =>
-        [RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor];
+        [RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor];
 
     private static List<string> Sorted(IEnumerable<string> paths) => [.. paths.Order(StringComparer.Ordinal)];
 

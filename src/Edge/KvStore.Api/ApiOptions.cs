@@ -33,6 +33,12 @@ public sealed record ApiOptions
     /// <summary>--quota-backend-bytes as given: 0 means etcd's 2 GiB, a negative value means no quota.</summary>
     public long QuotaBytes { get; init; }
 
+    /// <summary>
+    /// Memory of all calls that a limit has refused and whose answers wait: about 8,000 small calls, or 40 of the largest size. Further
+    /// refusals are answered at once.
+    /// </summary>
+    public long PausedRefusalBytesMax { get; init; } = 64 * 1024 * 1024;
+
     /// <summary>--heartbeat-interval: the time between two ticks of the node.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 

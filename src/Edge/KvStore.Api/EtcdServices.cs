@@ -26,6 +26,7 @@ public sealed class EtcdServices : IDisposable
         var headers = new ResponseHeaders(node);
         var gateway = new NodeCalls(node, calls, ids, peers, options, security);
         var quota = new QuotaGuard(node, gateway, options);
+        var accounts = new LimitAccounts(options.Time);
         var leader = new LeaderCalls(node, peers, options);
         var promotion = new PromotionCalls(gateway, leader);
         var progress = new ClusterProgress(node, gateway, leader);
@@ -38,7 +39,7 @@ public sealed class EtcdServices : IDisposable
         PeerCalls = new PeerCalls(leases, new CorruptionCheck(node, gateway, peers, options), promotion, progress);
         Table = new GrpcServiceTable();
         _passwords = new PasswordHasher(security);
-        var kv = new KvService(node, gateway, quota, headers, measures, options);
+        var kv = new KvService(node, gateway, quota, new LimitGuard(node, gateway, accounts, options), headers, measures, options);
         var watch = new WatchService(node, gateway, headers, _leaders, measures, options);
         var lease = new LeaseService(node, gateway, leases, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, gateway, promotion, proposals, headers, measures, options);
@@ -52,13 +53,14 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Memberships.Membership.Descriptor, () => [Protocol.Memberships.Membership.BindService(membership)]);
         Table.MapGrpcService(Protocol.Etcd.Maintenance.Descriptor, () => [Protocol.Etcd.Maintenance.BindService(maintenance)], hasFiniteStreams: true);
         Table.MapGrpcService(Protocol.Lock.Lock.Descriptor, () => [Protocol.Lock.Lock.BindService(new LockService())]);
+        Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () => [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, gateway, peers, headers))]);
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
         Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(new HealthService(Table.HasService))]);
         var health = new HealthCounts();
         HealthEndpoint = new HealthEndpoint(node, gateway, _leaders, health);
         VersionEndpoint = new VersionEndpoint(node, options);
-        Metrics = new MemberMetrics(node, Table, security.Tokens, health, measures, () => leases.Renewals);
+        Metrics = new MemberMetrics(node, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
     }
 
     public GrpcServiceTable Table { get; }

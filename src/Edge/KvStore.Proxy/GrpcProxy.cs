@@ -9,6 +9,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Proxy;
 
@@ -42,7 +43,7 @@ public sealed class GrpcProxy : IAsyncDisposable
         _registration = new Registration(_upstream, keys, options);
         Monitoring = new ProxyMonitoring(_upstream, hub, cache, _keepAlives, options);
 
-        FileDescriptor[] files = [RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, MembershipReflection.Descriptor, HealthReflection.Descriptor];
+        FileDescriptor[] files = [RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, HealthReflection.Descriptor];
         foreach (var service in files.SelectMany(static file => file.Services))
             Table.MapGrpcService(service, () => [Bind(service)], hasFiniteStreams: service.Name == "Maintenance");
     }

@@ -5,6 +5,7 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Api.Tests;
 
@@ -141,6 +142,10 @@ internal static class AccessTable
         yield return new(service + "MoveLeader", new MoveLeaderRequest(), Root);
         yield return new(service + "Snapshot", new SnapshotRequest(), Root);
         yield return new(service + "Downgrade", new DowngradeRequest(), Root);
+        const string limits = "/kvstore.limits.Limits/";
+        yield return new(limits + "LimitSet", new LimitSetRequest { Prefix = Key("limited/"), Keys = 1 }, Root);
+        yield return new(limits + "LimitList", new LimitListRequest(), Root);
+        yield return new(limits + "LimitRemove", new LimitRemoveRequest { Prefix = Key("limited/") }, Root);
     }
 
     private static IEnumerable<AccessRow> Users()

@@ -13,15 +13,17 @@ public sealed class MemberMetrics
     private readonly ICallerTokens _tokens;
     private readonly HealthCounts _health;
     private readonly ServiceMeasures _measures;
+    private readonly LimitMetrics _limits;
     private readonly Func<long> _renewals;
 
-    internal MemberMetrics(IKvNode node, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, Func<long> renewals)
+    internal MemberMetrics(IKvNode node, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, LimitMetrics limits, Func<long> renewals)
     {
         _node = node;
         _table = table;
         _tokens = tokens;
         _health = health;
         _measures = measures;
+        _limits = limits;
         _renewals = renewals;
     }
 
@@ -32,6 +34,7 @@ public sealed class MemberMetrics
         WriteStore(text);
         WriteLeases(text);
         WriteWatch(text);
+        _limits.WriteTo(text);
         _health.WriteTo(text);
         _measures.WriteTo(text);
         text.Only("etcd_debugging_auth_revision", (long)_node.Auth.Revision.Value);

@@ -145,6 +145,9 @@ public static class MetricTable
 
         new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires."),
+        new("kvstore_limit_max", Gauge, "Keys, bytes or writes per second that the limit of a prefix allows."),
+        new("kvstore_limit_used", Gauge, "Keys or bytes that a limited prefix holds."),
+        new("kvstore_limit_refused_total", Counter, "Calls to this member that the limit of a prefix has refused."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];

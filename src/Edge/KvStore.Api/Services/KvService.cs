@@ -9,7 +9,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>The KV service. Writes go into the log with the bytes that the client sent. Answers use the bytes that the state machine wrote.</summary>
-internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota, LimitGuard limits, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
 {
     private readonly ByteWriterPool _bodies = new();
     private readonly ReadAuthorizer _reads = new(node, calls.Identity);
@@ -128,7 +128,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         var call = GrpcCall.Of(context);
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
             return context.Refuse(EtcdErrors.TooManyRequests);
-        var reply = await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false);
+        var reply = await limits.ProposeAsync(call, kind, request).ConfigureAwait(false);
         return reply.Error is { } refused ? context.Refuse(refused) : headers.Answer(reply.Revision, reply.Body);
     }
 

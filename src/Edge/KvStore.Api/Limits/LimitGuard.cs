@@ -1,0 +1,93 @@
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Protocol;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Proposes the writes of the KV service, and checks the rates of limited prefixes first. The state machine decides about keys and
+/// bytes. This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their answers. Any thread.
+/// </summary>
+internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts accounts, ApiOptions options)
+{
+    /// <summary>A guess of the memory of a waiting call without its request.</summary>
+    private const int CallBytes = 8 * 1024;
+
+    private long _pausedBytes;
+
+    /// <summary>After an error, <paramref name="request"/> may be invalid; read <see cref="GrpcCall.Request"/> instead.</summary>
+    public ValueTask<Reply> ProposeAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request)
+    {
+        var limits = node.Limits;
+        accounts.Follow(limits);
+        return !limits.IsEmpty && LimitedPuts.Of(limits, kind, request.Span) is { } puts
+            ? ProposeLimitedAsync(call, kind, request, puts)
+            : calls.ProposeAsync(call, kind, request.Span);
+    }
+
+    private async ValueTask<Reply> ProposeLimitedAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, int> puts)
+    {
+        var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
+        var refused = identity.Error;
+        // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its write.
+        if (refused is null && IsPermitted(identity.Access, kind, request.Span))
+        {
+            refused = accounts.IsAnyFull(puts) ? await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) : null;
+            refused ??= accounts.Take(puts) is { } exceeded ? LimitErrors.TooFast(exceeded) : null;
+        }
+
+        var reply = refused is null ? await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false) : new Reply { Error = refused };
+        if (reply.Error is { } error)
+            await PauseAsync(call, Count(error, puts), CallBytes + (long)request.Length).ConfigureAwait(false);
+        return reply;
+    }
+
+    private static bool IsPermitted(KeyAccess access, CommandKind kind, ReadOnlySpan<byte> request) => kind == CommandKind.Put
+        ? PutFields.TryRead(request, out var put) && access.Check(put, leases: null) is null
+        : TxnFields.TryRead(request, out var txn) && access.Check(txn, leases: null) is null;
+
+    /// <summary>
+    /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is confirmed as
+    /// for a linearizable read. If users have changed meanwhile, the state machine decides.
+    /// </summary>
+    private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(GrpcCall call, AuthTable users, CommandKind kind, ReadOnlyMemory<byte> request)
+    {
+        if (SizeRefusal(kind, request.Span) is null)
+            return null;
+        var confirmed = await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false);
+        return confirmed.Error ?? (SizeRefusal(kind, request.Span) is { } refused && node.IsCurrent(users) ? refused : null);
+    }
+
+    private EtcdError? SizeRefusal(CommandKind kind, ReadOnlySpan<byte> request)
+    {
+        using var view = node.OpenView();
+        return SizeRules.Refusal(view, node.Limits, kind, request);
+    }
+
+    /// <summary>Counts an error for the limit that caused it, and returns the pause. Other errors have none.</summary>
+    private TimeSpan Count(EtcdError error, Dictionary<PrefixLimit, int> puts)
+    {
+        foreach (var (limit, _) in puts)
+        {
+            if (LimitErrors.KindOf(error, limit) is { } kind)
+                return accounts.OnRefused(limit, kind);
+        }
+
+        return TimeSpan.Zero;
+    }
+
+    private async ValueTask PauseAsync(GrpcCall call, TimeSpan pause, long bytes)
+    {
+        // The caller should get the limit's error, not a timeout.
+        if (call.RemainingTime / 2 is { } half && half < pause)
+            pause = half;
+        if (pause <= TimeSpan.Zero)
+            return;
+        // Other tenants may share the connection, behind a proxy.
+        call.DetachRequest();
+        if (Interlocked.Add(ref _pausedBytes, bytes) <= options.PausedRefusalBytesMax)
+            await Task.Delay(pause, options.Time, call.CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Interlocked.Add(ref _pausedBytes, -bytes);
+    }
+}

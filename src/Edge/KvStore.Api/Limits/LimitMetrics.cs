@@ -1,0 +1,42 @@
+using KvStore.Node;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>The metrics of limits by prefix. All have the same labels, so that a query can divide use by limit.</summary>
+internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
+{
+    private const string Maximum = "kvstore_limit_max";
+    private const string Used = "kvstore_limit_used";
+    private const string Refused = "kvstore_limit_refused_total";
+
+    public void WriteTo(PrometheusText text)
+    {
+        var figures = node.Limits.All.SelectMany(FiguresOf).Where(static figure => figure.Max > 0).ToList();
+        text.Family(Maximum);
+        foreach (var figure in figures)
+            text.Sample(Maximum, figure.Labels, figure.Max);
+        text.Family(Refused);
+        foreach (var figure in figures)
+            text.Sample(Refused, figure.Labels, accounts.Refusals(figure.Limit, figure.Kind));
+        text.Family(Used);
+        using var view = node.OpenView();
+        foreach (var figure in figures.Where(static figure => figure.Kind != LimitKind.Rate))
+        {
+            var used = figure.Limit.Measure(view);
+            text.Sample(Used, figure.Labels, figure.Kind == LimitKind.Keys ? used.Keys : used.Bytes);
+        }
+    }
+
+    private static Figure[] FiguresOf(PrefixLimit limit) =>
+    [
+        new(limit, LimitKind.Keys, "keys", limit.Keys),
+        new(limit, LimitKind.Bytes, "bytes", limit.Bytes),
+        new(limit, LimitKind.Rate, "writes_per_second", limit.WritesPerSecond),
+    ];
+
+    private sealed record Figure(PrefixLimit Limit, LimitKind Kind, string Name, long Max)
+    {
+        public string Labels => $"limit=\"{Name}\",{PrometheusText.Label("prefix", Limit.Name)}";
+    }
+}

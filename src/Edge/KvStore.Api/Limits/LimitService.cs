@@ -1,0 +1,79 @@
+using Google.Protobuf;
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Protocol;
+using KvStore.Protocol.PrefixLimits;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// The Limits service, which etcd does not have (ADR 0036). A release without limits stops at their commands, even at refused ones
+/// . So a command is proposed only if the cluster already has a limit, or if every member answers that it supports them.
+/// </summary>
+internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers) : Limits.LimitsBase
+{
+    /// <summary>A call between members, without content. Releases without limits answer Unimplemented.</summary>
+    public const string SupportMethod = "limits/supported";
+
+    /// <summary>Below kvctl's time limit of 5 s, so that the operator learns which member does not answer.</summary>
+    private static readonly TimeSpan SupportTimeout = TimeSpan.FromSeconds(3);
+
+    public override async Task<LimitSetResponse> LimitSet(LimitSetRequest request, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        var limits = await CurrentForRootAsync(call).ConfigureAwait(false);
+        limits.CheckSet(request, out _).ThrowIfRefused();
+        if (limits.IsEmpty)
+            (await CheckMembersAsync(call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
+        var reply = (await calls.ProposeAsync(call, CommandKind.LimitSet, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        return headers.Complete(LimitSetResponse.Parser, reply.Revision, reply.Body);
+    }
+
+    public override async Task<LimitRemoveResponse> LimitRemove(LimitRemoveRequest request, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        var limits = await CurrentForRootAsync(call).ConfigureAwait(false);
+        if (limits.Find(request.Prefix.Span) is null)
+            throw LimitErrors.NotFound.ToException();
+        var reply = (await calls.ProposeAsync(call, CommandKind.LimitRemove, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        return new LimitRemoveResponse { Header = headers.Message(reply.Revision) };
+    }
+
+    public override async Task<LimitListResponse> LimitList(LimitListRequest request, ServerCallContext context)
+    {
+        var limits = await CurrentForRootAsync(GrpcCall.Of(context)).ConfigureAwait(false);
+        using var view = node.OpenView();
+        return new LimitListResponse { Header = headers.Message(view.Current), Limits = { limits.All.Select(limit => limit.UseIn(view)) } };
+    }
+
+    private async Task<LimitTable> CurrentForRootAsync(GrpcCall call)
+    {
+        (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
+        (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        return node.Limits;
+    }
+
+    private async Task<EtcdError?> CheckMembersAsync(CancellationToken cancellationToken)
+    {
+        var status = node.Status;
+        var asked = status.Members.Where(member => member.Id != status.Self).Select(member => CheckMemberAsync(member, cancellationToken));
+        return Array.Find(await Task.WhenAll(asked).ConfigureAwait(false), static error => error is not null);
+    }
+
+    private async Task<EtcdError?> CheckMemberAsync(Member member, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await peers.CallAsync(member.Id, SupportMethod, default, SupportTimeout, cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (Grpc.GrpcException failed)
+        {
+            return new EtcdError(GrpcCode.FailedPrecondition, failed.Code == Grpc.StatusCode.Unimplemented
+                ? $"kvstore: member {member.Id} runs a release without limits; upgrade all members first"
+                : $"kvstore: member {member.Id} does not answer; start or remove it, because all members must confirm that they support limits");
+        }
+    }
+}

@@ -1,0 +1,202 @@
+using System.Threading.Channels;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
+using KvStore.StateMachine;
+
+namespace KvStore.Api.Tests;
+
+public sealed class LimitTests : IAsyncLifetime
+{
+    private const string Service = "/kvstore.limits.Limits/";
+
+    private readonly ManualTime _time = new();
+    private ApiHost _host = null!;
+
+    /// <summary>Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.</summary>
+    public async ValueTask InitializeAsync() => _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, PausedRefusalBytesMax = 0 });
+
+    public ValueTask DisposeAsync() => _host.DisposeAsync();
+
+    [Fact]
+    public async Task Rate_AllowsOneSecondAtOnce_AndRefillsEvenly()
+    {
+        await SetAsync("a/", rate: 4);
+        (await AcceptedAsync("a/1")).Should().Be(4);
+        (await _host.RefusalAsync("KV/Put", Put("a/1"))).Should().Be(
+            "ResourceExhausted: kvstore: rate limit exceeded for prefix \"a/\": the limit is 4 writes per second on each member; write more slowly or raise the limit");
+        (await AcceptedAsync("a0")).Should().Be(10);
+        var delete = new DeleteRangeRequest { Key = Key("a/1") };
+        (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", delete)).Deleted.Should().Be(1);
+        await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestDeleteRange = delete } } });
+
+        await SetAsync("other/", rate: 1);
+        _time.Advance(TimeSpan.FromMilliseconds(500));
+        (await AcceptedAsync("a/1")).Should().Be(2);
+        _time.Advance(TimeSpan.FromHours(1));
+        (await AcceptedAsync("a/1")).Should().Be(4);
+    }
+
+    [Fact]
+    public async Task NestedRates_RefusedWrite_UsesNeither()
+    {
+        await SetAsync("a/", rate: 5);
+        await SetAsync("a/b/", rate: 2);
+        (await AcceptedAsync("a/b/1")).Should().Be(2);
+        (await AcceptedAsync("a/c")).Should().Be(3);
+    }
+
+    [Fact]
+    public async Task Txn_CountsItsLargerBranch_AndMayLeaveADebt()
+    {
+        await SetAsync("a/", rate: 2);
+        static RequestOp Op(string key) => new() { RequestPut = Put(key) };
+        var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Op("a/2"), Op("a/3"), Op("b") } } };
+        var txn = new TxnRequest { Success = { Op("a/1") }, Failure = { Op("a/1"), nested } };
+        await _host.CallAsync<TxnResponse>("KV/Txn", txn);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        (await _host.RefusalAsync("KV/Txn", txn)).Should().Contain("rate limit exceeded");
+        (await AcceptedAsync("a/1")).Should().Be(1);
+    }
+
+    [Fact]
+    public async Task FullPrefix_IsRefusedWithoutTheLog_ButNeverByOldState()
+    {
+        await SetAsync("a/", keys: 1);
+        await _host.CallAsync<PutResponse>("KV/Put", Put("a/1"));
+        var proposals = _host.Member.Proposals;
+        (await AcceptedAsync("a/2")).Should().Be(0);
+        _host.Member.Proposals.Should().Be(proposals + 1);
+
+        // Another member has answered a delete that this member applies only now.
+        _host.Member.AtNextRead = () => _host.Member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Key("a/1") });
+        (await AcceptedAsync("a/2")).Should().Be(10);
+    }
+
+    [Fact]
+    public async Task Metrics_ShowLimitUseAndRefusals_WithAnEscapedPrefix()
+    {
+        await SetAsync("\"\n", keys: 1, rate: 15);
+        await AcceptedAsync("\"\n1");
+        await AcceptedAsync("\"\n2");
+        await AcceptedAsync("\"\n1");
+        var text = new PrometheusText();
+        _host.Services.Metrics.WriteTo(text);
+        text.ToString().Split('\n').Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal)).Should().Equal(
+            """kvstore_limit_max{limit="keys",prefix="\\x22\\x0a"} 1""",
+            """kvstore_limit_max{limit="writes_per_second",prefix="\\x22\\x0a"} 15""",
+            """kvstore_limit_refused_total{limit="keys",prefix="\\x22\\x0a"} 10""",
+            """kvstore_limit_refused_total{limit="writes_per_second",prefix="\\x22\\x0a"} 6""",
+            """kvstore_limit_used{limit="keys",prefix="\\x22\\x0a"} 1""");
+    }
+
+    [Fact]
+    public async Task FirstLimit_NeedsTheSupportOfEveryMember()
+    {
+        var member = _host.Member;
+        member.Status = member.Status with { Members = [.. member.Status.Members, member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true }] };
+        var request = new LimitSetRequest { Prefix = Key("a/"), Keys = 1 };
+        (await _host.RefusalAsync(Service + "LimitSet", request)).Should().StartWith("FailedPrecondition: kvstore: member b does not answer");
+        _host.Peers.Answer = static (_, _, _) => throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
+        (await _host.RefusalAsync(Service + "LimitSet", request)).Should().StartWith("FailedPrecondition: kvstore: member b runs a release without limits");
+        (await _host.RefusalAsync(Service + "LimitRemove", new LimitRemoveRequest { Prefix = Key("a/") })).Should().StartWith("NotFound");
+        member.Proposals.Should().Be(0);
+
+        PeerCalls.Methods.Should().Contain(LimitService.SupportMethod);
+        var supported = await _host.Services.PeerCalls.AnswerAsync(LimitService.SupportMethod, default);
+        _host.Peers.Answer = (_, _, _) => supported;
+        await SetAsync("a/", keys: 1);
+        _host.Peers.Answer = null;
+        (await SetAsync("a/", keys: 2)).Use.Limit.Keys.Should().Be(2);
+    }
+
+    /// <summary>The refused transaction would leave a debt of 100 seconds.</summary>
+    [Fact]
+    public async Task Caller_WithoutPermission_NeitherUsesNorSeesTheRate()
+    {
+        await using var host = await AuthHost.StartAsync();
+        await host.CallAsync<LimitSetResponse>("root", Service + "LimitSet", new LimitSetRequest { Prefix = Key("k/"), WritesPerSecond = 1 });
+        var txn = new TxnRequest { Success = { Enumerable.Range(0, 100).Select(static i => new RequestOp { RequestPut = Put($"k/{i}") }) } };
+        (await host.RefusalAsync("reader", "KV/Txn", txn)).Should().EndWith("permission denied");
+        await host.CallAsync<TxnResponse>("writer", "KV/Txn", txn);
+        (await host.RefusalAsync("reader", "KV/Put", Put("k/1"))).Should().EndWith("permission denied");
+        (await host.RefusalAsync("unknown", "KV/Put", Put("k/1"))).Should().EndWith("invalid auth token");
+    }
+
+    [Fact]
+    public async Task Pauses_GrowInEvenSteps_UpToTheMaximum()
+    {
+        await SetAsync("a/", rate: 1);
+        var (accounts, limit) = (new LimitAccounts(_time), _host.Member.Limits.All[0]);
+        var pauses = Enumerable.Range(0, 300).Select(_ => accounts.OnRefused(limit, LimitKind.Rate).TotalMilliseconds).ToList();
+        pauses[..101].Should().Equal(Enumerable.Range(0, 101).Select(static step => step * 10.0));
+        pauses[101..].Should().OnlyContain(static pause => pause >= 500 && pause <= 1000);
+        _time.Advance(TimeSpan.FromSeconds(2));
+        accounts.OnRefused(limit, LimitKind.Rate).Should().Be(TimeSpan.Zero);
+    }
+
+    /// <summary>Tenants behind a proxy share a connection. Together, the waiting requests are larger than its flow-control window.</summary>
+    [Fact]
+    public async Task PausedRefusals_DoNotBlockTheirConnection()
+    {
+        var time = new HeldDelays();
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time });
+        host.Member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Bytes = 1 });
+        var large = new PutRequest { Key = Key("a/1"), Value = ByteString.CopyFrom(new byte[16_000]) };
+        var error = await host.RefusalAsync("KV/Put", large);
+        var (refusals, ends) = (new List<Task<string>>(), new List<Action>());
+        for (var i = 0; i < 400; i++)
+        {
+            refusals.Add(host.RefusalAsync("KV/Put", large));
+            ends.Add(await time.Ends.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1)));
+        }
+
+        await host.CallAsync<PutResponse>("KV/Put", Put("b"));
+        refusals.Should().NotContain(static refusal => refusal.IsCompleted);
+        ends.ForEach(static end => end());
+        (await Task.WhenAll(refusals)).Should().AllBe(error);
+    }
+
+    /// <summary>How many of ten puts are accepted.</summary>
+    private async Task<int> AcceptedAsync(string key)
+    {
+        var accepted = 10;
+        for (var i = 0; i < 10; i++)
+        {
+            try
+            {
+                await _host.CallAsync<PutResponse>("KV/Put", Put(key));
+            }
+            catch (GrpcException refused) when (refused.Code == StatusCode.ResourceExhausted)
+            {
+                accepted--;
+            }
+        }
+
+        return accepted;
+    }
+
+    private Task<LimitSetResponse> SetAsync(string prefix, long keys = 0, long rate = 0) =>
+        _host.CallAsync<LimitSetResponse>(Service + "LimitSet", new LimitSetRequest { Prefix = Key(prefix), Keys = keys, WritesPerSecond = rate });
+
+    private static PutRequest Put(string key) => new() { Key = Key(key) };
+
+    private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
+
+    /// <summary>Time stands still, and the test ends each Task.Delay.</summary>
+    private sealed class HeldDelays : TimeProvider
+    {
+        public Channel<Action> Ends { get; } = Channel.CreateUnbounded<Action>();
+
+        public override long GetTimestamp() => 0;
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (state is Task)
+                Ends.Writer.TryWrite(() => callback(state));
+            return base.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        }
+    }
+}
