@@ -44,6 +44,7 @@ public sealed class KvClient : IKvClient
         Cluster = new ClusterCalls(sender);
         Maintenance = new MaintenanceCalls(sender);
         Auth = new AuthCalls(sender);
+        Limits = new LimitCalls(sender);
         Lock = new LockCalls(sender, prefix);
         Election = new ElectionCalls(sender, prefix);
     }
@@ -65,6 +66,9 @@ public sealed class KvClient : IKvClient
 
     /// <summary>Users, roles and permissions.</summary>
     public AuthCalls Auth { get; }
+
+    /// <summary>Limits by prefix, which etcd does not have.</summary>
+    public LimitCalls Limits { get; }
 
     /// <summary>Locks for which a member waits on behalf of the client. <see cref="Locks"/> also work if that member fails.</summary>
     public LockCalls Lock { get; }

@@ -2,6 +2,7 @@ using System.Globalization;
 using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
 using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
@@ -43,6 +44,8 @@ public sealed class MovingTests
 
         // The way back, with what was written here.
         await here.Kv.PutAsync(Put("written", "here"));
+        // etcd ignores the bucket of limits.
+        await here.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Keys = 1 });
         var back = folder.Combine("ours.db");
         await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "snapshot", "save", back, "--format", "etcd");
         (await RunAsync(Checkout.Ctl, "snapshot", "status", back)).Output.Should().Be(
@@ -55,6 +58,9 @@ public sealed class MovingTests
         using var thereAgain = Client(again);
         await AssertEqualAsync(here, thereAgain);
         (await thereAgain.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("written") })).Kvs.Single().Value.ToStringUtf8().Should().Be("here");
+        await thereAgain.Kv.PutAsync(Put("key above the limit", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", again.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", "limit", "list"])).Should().Be(
+            new ProcessResult(1, "", "Error: this server does not support limits: it is etcd, or an older release of KvStore\n"));
     }
 
     /// <summary>etcd's own clients save and restore what this server gives them; three members restored from one file are one cluster.</summary>
@@ -67,6 +73,7 @@ public sealed class MovingTests
         await single.UntilReadyAsync();
         using var before = Client(single);
         await FillAsync(before, 2_000);
+        var limit = await before.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Bytes = 1_000, WritesPerSecond = 5 });
         var file = folder.Combine("snapshot.db");
         await RunAsync(Checkout.OldEtcdctl, "--endpoints", single.Endpoint, "snapshot", "save", file);
 
@@ -96,6 +103,7 @@ public sealed class MovingTests
                 (await client.Kv.RangeAsync(All())).Kvs.Where(pair => pair.Key.ToStringUtf8() != "after").Should().Equal(expected);
                 var hash = await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision });
                 hash.Hash.Should().Be((await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash);
+                (await client.Limits.ListAsync()).Limits.Should().Equal(limit.Use);
                 // C11: a client that watched the former cluster learns that its revisions are gone.
                 var refused = (await Awaiting(() => client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision })).Should().ThrowExactlyAsync<Grpc.GrpcException>()).Which;
                 refused.Message.Should().Be("etcdserver: mvcc: required revision has been compacted");

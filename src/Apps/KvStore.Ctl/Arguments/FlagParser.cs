@@ -26,6 +26,8 @@ internal static class Flag
 
     public static Option<long> Unsigned(string name, string standard, string usage) => Of<long>(name, standard, usage, letter: null, GoNumbers.TryParseUnsigned);
 
+    public static Option<long> Size(string name, string standard, string usage) => Of<long>(name, standard, usage, letter: null, ByteSizes.TryParse);
+
     public static Option<TimeSpan> Duration(string name, string standard, string usage) => Of<TimeSpan>(name, standard, usage, letter: null, GoNumbers.TryParseDuration);
 
     /// <summary>A list of values, separated by commas. A repeated flag adds values.</summary>

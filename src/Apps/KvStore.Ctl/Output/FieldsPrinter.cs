@@ -3,6 +3,7 @@ using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
@@ -179,6 +180,21 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
     }
 
     public override void MoveLeader(ulong from, ulong to, MoveLeaderResponse answer) => Refuse();
+
+    public override void Limits(IMessage answer, IEnumerable<LimitUse> limits)
+    {
+        Header(answer);
+        foreach (var use in limits)
+        {
+            Quoted("Prefix", GoText.OfBytes(use.Limit.Prefix));
+            Field("Keys", use.Limit.Keys);
+            Field("Bytes", use.Limit.Bytes);
+            Field("WritesPerSecond", use.Limit.WritesPerSecond);
+            Field("UsedKeys", use.UsedKeys);
+            Field("UsedBytes", use.UsedBytes);
+            Line("");
+        }
+    }
 
     public override void Alarm(AlarmResponse answer)
     {

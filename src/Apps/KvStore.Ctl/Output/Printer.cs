@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
@@ -60,6 +61,8 @@ internal abstract class Printer(TextWriter output)
     public virtual void SnapshotHash(SnapshotHash hash) => Refuse();
 
     public virtual void MoveLeader(ulong from, ulong to, MoveLeaderResponse answer) => Message(answer);
+
+    public virtual void Limits(IMessage answer, IEnumerable<LimitUse> limits) => Message(answer);
 
     public virtual void Alarm(AlarmResponse answer) => Message(answer);
 

@@ -3,6 +3,7 @@ using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Mvcc;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
@@ -120,6 +121,12 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
     {
         foreach (var alarm in answer.Alarms)
             Line($"{(alarm.MemberID == 0 ? "" : $"memberID:{alarm.MemberID} ")}alarm:{AlarmName(alarm.Alarm)} ");
+    }
+
+    public override void Limits(IMessage answer, IEnumerable<LimitUse> limits)
+    {
+        foreach (var use in limits)
+            Line(LimitRows.Line(use));
     }
 
     public override void Confirm(IMessage answer, string sentence) => Line(sentence);

@@ -1,5 +1,7 @@
+using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
@@ -16,6 +18,8 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
         Table(endpoints is [{ Release: not null }, ..] ? [.. Rows.StatusHeads, "release"] : Rows.StatusHeads, endpoints.Select(Rows.Of));
 
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) => Table(Rows.HashHeads, endpoints.Select(Rows.Of));
+
+    public override void Limits(IMessage answer, IEnumerable<LimitUse> limits) => Table(LimitRows.Heads, limits.Select(LimitRows.Of));
 
     public override void SnapshotHash(SnapshotHash hash) => Table(Rows.SnapshotHashHeads, [Rows.Of(hash)]);
 

@@ -1,0 +1,38 @@
+using System.Globalization;
+
+namespace KvStore.Ctl;
+
+/// <summary>Reads sizes as people type them: 4096, 512MB, 1.5GiB, "2 g". Units with an i are powers of 1024, the other units powers of 1000.</summary>
+internal static class ByteSizes
+{
+    public static bool TryParse(string text, out long bytes, out string error)
+    {
+        bytes = 0;
+        var unit = text.AsSpan().TrimStart("0123456789.");
+        var factor = FactorOf(unit.Trim(' ').ToString().ToUpperInvariant());
+        error = "expected a size such as 4096, 512MB or 1.5GiB";
+        if (factor == 0 || !decimal.TryParse(text.AsSpan(0, text.Length - unit.Length), NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
+            return false;
+        error = "the size is too large";
+        if (number > long.MaxValue / factor)
+            return false;
+        // Rounded up, so that a small size does not become 0, which means unlimited.
+        bytes = (long)decimal.Ceiling(number * factor);
+        error = "";
+        return true;
+    }
+
+    private static long FactorOf(string unit) => (unit.EndsWith('B') ? unit[..^1] : unit) switch
+    {
+        "" => 1,
+        "K" => 1_000,
+        "M" => 1_000_000,
+        "G" => 1_000_000_000,
+        "T" => 1_000_000_000_000,
+        "KI" => 1L << 10,
+        "MI" => 1L << 20,
+        "GI" => 1L << 30,
+        "TI" => 1L << 40,
+        _ => 0,
+    };
+}

@@ -1,0 +1,85 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol.PrefixLimits;
+
+namespace KvStore.Ctl;
+
+/// <summary>Limits by prefix, which etcd does not have.</summary>
+internal static class LimitCommands
+{
+    private const string Keys = "--keys";
+    private const string Bytes = "--bytes";
+    private const string Rate = "--writes-per-second";
+
+    public static Command Group { get; } = new("limit", "Limits the keys, bytes and writes of prefixes (KvStore only)")
+    {
+        Subcommands =
+        {
+            new CtlCommand("list", "Lists all limits and how much of them is used") { Run = ListAsync },
+            new CtlCommand("remove", "Removes the limit of a prefix", "<prefix>") { Run = RemoveAsync },
+            new CtlCommand("set", "Sets the limit of a prefix; figures without a flag stay as they are", "<prefix>")
+            {
+                Flags = static () =>
+                [
+                    Flag.Size(Bytes, "0", "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"),
+                    Flag.Integer(Keys, "0", "Maximum number of keys (0: unlimited)"),
+                    Flag.Integer(Rate, "0", "Maximum number of puts per second on each member (0: unlimited)"),
+                ],
+                Run = SetAsync,
+            },
+        },
+    };
+
+    private static async Task SetAsync(Invocation call)
+    {
+        var request = new LimitSetRequest { Prefix = PrefixOf(call) };
+        if (call.Line.IsGiven(Keys))
+            request.Keys = call.Line.GetValue<long>(Keys);
+        if (call.Line.IsGiven(Bytes))
+            request.Bytes = call.Line.GetValue<long>(Bytes);
+        if (call.Line.IsGiven(Rate))
+            request.WritesPerSecond = call.Line.GetValue<long>(Rate);
+        if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond)
+            throw new CtlException(ExitCode.BadArguments, $"limit set command needs {Keys}, {Bytes} or {Rate}");
+        var printer = call.Printer;
+        var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping)).ConfigureAwait(false);
+        printer.Limits(answer, [answer.Use]);
+    }
+
+    private static async Task RemoveAsync(Invocation call)
+    {
+        var request = new LimitRemoveRequest { Prefix = PrefixOf(call) };
+        // The table format cannot confirm a change, and the command must not fail after it.
+        var printer = call.Printer is TablePrinter ? new SimplePrinter(hex: false, call.Output) : call.Printer;
+        var answer = await ExplainedAsync(call.Client.Limits.RemoveAsync(request, call.Stopping)).ConfigureAwait(false);
+        printer.Confirm(answer, $"Limit of {GoText.Quote(call.Arguments[0])} removed");
+    }
+
+    private static async Task ListAsync(Invocation call)
+    {
+        if (call.Arguments.Count != 0)
+            throw new CtlException(ExitCode.BadArguments, "limit list command accepts no arguments");
+        var answer = await ExplainedAsync(call.Client.Limits.ListAsync(call.Stopping)).ConfigureAwait(false);
+        call.Printer.Limits(answer, answer.Limits);
+    }
+
+    private static ByteString PrefixOf(Invocation call) => call.Arguments is [var prefix]
+        ? GoText.ToBytes(prefix)
+        : throw new CtlException(ExitCode.BadArguments, $"limit {call.Command.Name} command needs one prefix as its argument");
+
+    private static async Task<T> ExplainedAsync<T>(Task<T> answer)
+    {
+        try
+        {
+            return await answer.ConfigureAwait(false);
+        }
+        catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
+        {
+            throw new CtlException(ExitCode.Error, "this server does not support limits: it is etcd, or an older release of KvStore");
+        }
+        catch (GrpcException refused) when (refused.Status.Message.StartsWith("kvstore: ", StringComparison.Ordinal))
+        {
+            throw new CtlException(ExitCode.Error, GoText.Of(refused.Status.Message));
+        }
+    }
+}

@@ -1,0 +1,29 @@
+using System.Globalization;
+using KvStore.Protocol.PrefixLimits;
+
+namespace KvStore.Ctl;
+
+/// <summary>Shows the use of a prefix beside its limit.</summary>
+internal static class LimitRows
+{
+    public static string[] Heads => ["prefix", "keys", "bytes", "writes per second"];
+
+    public static string[] Of(LimitUse use) =>
+    [
+        GoText.Quote(GoText.OfBytes(use.Limit.Prefix)),
+        Share(use.UsedKeys, use.Limit.Keys, Number),
+        Share(use.UsedBytes, use.Limit.Bytes, static bytes => GoNumbers.Size((ulong)bytes)),
+        use.Limit.WritesPerSecond == 0 ? "unlimited" : Number(use.Limit.WritesPerSecond),
+    ];
+
+    public static string Line(LimitUse use)
+    {
+        var cells = Of(use);
+        return $"{cells[0]}: keys {cells[1]}, bytes {cells[2]}, writes per second {cells[3]}";
+    }
+
+    private static string Share(long used, long limit, Func<long, string> format) =>
+        limit == 0 ? $"{format(used)} (unlimited)" : $"{format(used)} of {format(limit)} ({Number(used * 100 / limit)}%)";
+
+    private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,57 @@
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+public sealed class LimitCommandTests(OneMember member)
+{
+    [Fact]
+    public async Task Limit_IsSetChangedListedAndRemoved()
+    {
+        await RunAsync("put", "/limited/a", "value");
+        (await RunAsync("limit", "set", "/limited/", "--keys", "1", "--bytes", "512MB")).Should().Be(
+            "0 \"/limited/\": keys 1 of 1 (100%), bytes 15 B of 512 MB (0%), writes per second unlimited\n");
+        (await RunAsync("put", "/limited/b", "value")).Should().StartWith("1 ").And.Contain("key limit exceeded for prefix \"/limited/\": it would have 2 keys, the limit is 1;");
+        await RunAsync("limit", "set", "/limited/", "--keys", "0", "--writes-per-second", "500");
+        (await RunAsync("limit", "list")).Should().Contain("\"/limited/\": keys 1 (unlimited), bytes 15 B of 512 MB (0%), writes per second 500\n");
+        (await RunAsync("limit", "list", "-w", "json")).Should().Contain(
+            """{"limit":{"prefix":"L2xpbWl0ZWQv","bytes":512000000,"writes_per_second":500},"used_keys":1,"used_bytes":15}""");
+        (await RunAsync("limit", "list", "-w", "table")).Should().ContainAll("WRITES PER SECOND", "15 B of 512 MB (0%)");
+        (await RunAsync("limit", "list", "-w", "fields")).Should().Contain("\"UsedBytes\" : 15\n");
+        (await RunAsync("limit", "remove", "/limited/", "-w", "table")).Should().Be("0 Limit of \"/limited/\" removed\n");
+        (await RunAsync("limit", "remove", "/limited/")).Should().Be("1 Error: kvstore: this prefix has no limit\n");
+    }
+
+    [Theory]
+    [InlineData("needs one prefix", "set", "--keys=1")]
+    [InlineData("needs --keys, --bytes or --writes-per-second", "set", "a")]
+    [InlineData("must have 1 to 256 bytes", "set", "", "--keys=1")]
+    [InlineData("cannot be negative", "set", "a", "--keys=-1")]
+    [InlineData("expected a size such as", "set", "a", "--bytes=much")]
+    [InlineData("accepts no arguments", "list", "a")]
+    public async Task BadInput_IsExplained(string expected, params string[] words) =>
+        (await RunAsync(["limit", .. words])).Should().Contain(expected).And.NotStartWith("0");
+
+    [Theory]
+    [InlineData("4096", 4096L)]
+    [InlineData("2 g", 2_000_000_000L)]
+    [InlineData("1.5GiB", 1_610_612_736L)]
+    [InlineData("3Ki", 3072L)]
+    [InlineData("0.1b", 1L)]
+    [InlineData("9223372036854775807", long.MaxValue)]
+    [InlineData("9223372036854775808", null)]
+    [InlineData("99999999TB", null)]
+    [InlineData("-1", null)]
+    [InlineData("1,5MB", null)]
+    [InlineData("1.2.3", null)]
+    [InlineData("MB", null)]
+    [InlineData("", null)]
+    public void Size_IsReadOrRefused(string text, long? expected) =>
+        (ByteSizes.TryParse(text, out var bytes, out _) ? bytes : (long?)null).Should().Be(expected);
+
+    private async Task<string> RunAsync(params string[] words)
+    {
+        var run = new CtlRun();
+        var code = await run.RunAsync(["--endpoints", member.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", .. words]);
+        return $"{code} {run.Output}{run.Errors}";
+    }
+}
