@@ -27,6 +27,7 @@ usage() {
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
+                                `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials

@@ -1,0 +1,151 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Load;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
+
+namespace KvStore.Benchmarks;
+
+/// <summary>
+/// `bench limits [ROUNDS [MEMBERS]]`: the latency of other tenants' puts while one tenant's loop runs into its limit. The baseline of
+/// each loop is the same tenant when it keeps to that limit. The cases take short turns, and each figure is the median of its turns.
+/// </summary>
+internal static class LimitsRun
+{
+    private const int OthersPerSecond = 2_000;
+    private const int AllowedPerSecond = 500;
+    private const int RunawayCallers = 64;
+
+    /// <summary>The unmeasured start of a turn. A runaway loop empties its full bucket in it.</summary>
+    private static readonly TimeSpan WarmUp = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan Measured = TimeSpan.FromSeconds(1);
+
+    public static async Task<int> RunAsync(string program, string[] words)
+    {
+        var (rounds, members) = (Number(words, 0, standard: 15), Number(words, 1, standard: 1));
+        foreach (var line in Machine.Lines())
+            Console.WriteLine(line);
+        using var cluster = await MeasuredCluster.StartAsync(program, members);
+        using Channels others = new(cluster, connections: 6, members), tenant = new(cluster, connections: 4, members: 1);
+        using var root = new KvClient("http://" + cluster.Endpoints[0]);
+        await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/rate/"), WritesPerSecond = AllowedPerSecond });
+        await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/size/"), Bytes = 10_000 });
+
+        var idle = new Case("writes nothing", Baseline: null, static _ => Task.FromResult(default(Rates)));
+        var polite = new Case("keeps to its rate limit", Baseline: null, _ => KeepToRateAsync(tenant));
+        var free = new Case("runs away without a limit", polite, ending => RunAwayAsync(tenant, "/free/", ending));
+        Case[] cases =
+        [
+            idle, new("runs into its size limit", idle, ending => RunAwayAsync(tenant, "/size/", ending)),
+            polite, new("runs into its rate limit", polite, ending => RunAwayAsync(tenant, "/rate/", ending)),
+        ];
+        // The first round is for the JIT compiler. Every second round runs backwards.
+        for (var round = 0; round <= rounds; round++)
+        {
+            foreach (var one in round % 2 == 0 ? cases : Enumerable.Reverse(cases))
+            {
+                var turn = await TakeTurnAsync(one, others);
+                if (round > 0)
+                    one.Turns.Add(turn);
+            }
+        }
+
+        // Last, because the store would merge this data during other turns.
+        for (var round = 0; round < Math.Min(rounds, 5); round++)
+            free.Turns.Add(await TakeTurnAsync(free, others));
+        Console.WriteLine($"\n{members} member(s), {rounds} rounds. The others put {OthersPerSecond} times a second; a loop has {RunawayCallers} callers.\n");
+        Print([.. cases, free], idle);
+        return 0;
+    }
+
+    private static int Number(string[] words, int place, int standard)
+    {
+        if (place >= words.Length)
+            return standard;
+        return int.TryParse(words[place], out var number) && number > 0 ? number : throw new ArgumentException("usage: bench limits [ROUNDS [MEMBERS]]");
+    }
+
+    private static async Task<Turn> TakeTurnAsync(Case one, Channels others)
+    {
+        using var ending = new CancellationTokenSource();
+        var tenant = one.Tenant(ending.Token);
+        var result = await PutEvenlyAsync(others, "/others/", OthersPerSecond);
+        await ending.CancelAsync();
+        if (result.Failures.Count > 0)
+            throw new InvalidOperationException($"puts of the other tenants failed: {string.Join("; ", result.Failures.Keys)}");
+        return new Turn(result.Latency.Micros(50) / 1000, result.Latency.Micros(99) / 1000, await tenant);
+    }
+
+    private static Task<LoadResult> PutEvenlyAsync(Channels channels, string prefix, int perSecond)
+    {
+        var plan = new LoadPlan { Channels = channels.All, Clients = perSecond / 50, RatePerSecond = perSecond, WarmUp = WarmUp, Duration = Measured, FinishesCalls = true };
+        return new LoadRun(new PutWorkload(new KeySpace { Prefix = prefix }, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
+    }
+
+    private static async Task<Rates> KeepToRateAsync(Channels channels)
+    {
+        var result = await PutEvenlyAsync(channels, "/rate/", AllowedPerSecond);
+        return new Rates(result.PerSecond, result.Failures.Values.Sum() / result.Seconds);
+    }
+
+    /// <summary>Puts new keys. Unlike the clients of <see cref="LoadRun"/>, these callers do not pause after an error.</summary>
+    private static async Task<Rates> RunAwayAsync(Channels channels, string prefix, CancellationToken ending)
+    {
+        var value = ByteString.CopyFrom(new byte[256]);
+        var started = Stopwatch.GetTimestamp();
+        long accepted = 0, refused = 0;
+        int Counted() => Stopwatch.GetElapsedTime(started) >= WarmUp ? 1 : 0;
+        async Task LoopAsync(GrpcChannel channel)
+        {
+            while (!ending.IsCancellationRequested)
+            {
+                try
+                {
+                    var put = new PutRequest { Key = ByteString.CopyFromUtf8(prefix + Random.Shared.NextInt64()), Value = value };
+                    await channel.UnaryAsync("/etcdserverpb.KV/Put", put.ToByteArray(), ClusterLoad.Options, ending);
+                    Interlocked.Add(ref accepted, Counted());
+                }
+                catch (Exception ended) when (ended is GrpcException or OperationCanceledException && ending.IsCancellationRequested)
+                {
+                    return;
+                }
+                catch (GrpcException exceeded) when (exceeded.Code == StatusCode.ResourceExhausted)
+                {
+                    Interlocked.Add(ref refused, Counted());
+                }
+            }
+        }
+
+        await Task.WhenAll(Enumerable.Range(0, RunawayCallers).Select(caller => LoopAsync(channels.All[caller % channels.All.Count])));
+        var seconds = (Stopwatch.GetElapsedTime(started) - WarmUp).TotalSeconds;
+        return new Rates(accepted / seconds, refused / seconds);
+    }
+
+    private static void Print(Case[] cases, Case idle)
+    {
+        Console.WriteLine("| The tenant | accepted/s | refused/s | Others' p50, ms | p99, ms (quartiles) | p99 ÷ baseline | p99 ÷ idle |\n|---|--:|--:|--:|--:|--:|--:|");
+        foreach (var one in cases)
+        {
+            var ratio = one.Baseline is { } baseline ? $"{one.P99() / baseline.P99():F2}" : "baseline";
+            Console.WriteLine(
+                $"| {one.Name} | {one.Quartile(static turn => turn.Tenant.Accepted):F0} | {one.Quartile(static turn => turn.Tenant.Refused):F0} "
+                + $"| {one.Quartile(static turn => turn.P50Millis):F2} | {one.P99():F2} ({one.P99(1):F2}–{one.P99(3):F2}) | {ratio} | {one.P99() / idle.P99():F2} |");
+        }
+    }
+
+    private readonly record struct Rates(double Accepted, double Refused);
+
+    private sealed record Turn(double P50Millis, double P99Millis, Rates Tenant);
+
+    private sealed record Case(string Name, Case? Baseline, Func<CancellationToken, Task<Rates>> Tenant)
+    {
+        public List<Turn> Turns { get; } = [];
+
+        public double P99(int quartile = 2) => Quartile(static turn => turn.P99Millis, quartile);
+
+        public double Quartile(Func<Turn, double> figure, int quartile = 2) => Turns.Select(figure).Order().ElementAt(Turns.Count * quartile / 4);
+    }
+}
