@@ -80,6 +80,25 @@ public sealed class ProxyCommandTests(Members members)
         await stopping;
     }
 
+    /// <summary>Writing to a closed connection fails, and a client then drops the statuses that it has not read yet.</summary>
+    [Fact]
+    public async Task Stop_WithAClientThatStillWrites_LetsItCloseFirst()
+    {
+        await using var proxy = await RunningProxy.GrpcAsync(FreeAddress());
+        using var wire = await Http2Wire.ConnectAsync(IPEndPoint.Parse(proxy.Address).Port);
+        await wire.SendAsync(Http2Wire.Hello);
+        await wire.UntilAsync(Http2Frame.Settings);
+
+        var stopping = proxy.StopAsync();
+        await wire.UntilAsync(Http2Frame.GoAway);
+
+        for (var i = 0; i < 1000; i++)
+            (await wire.SendAsync(Http2Wire.Frame(Http2Frame.WindowUpdate, 0, 0, [0, 0, 0, 1]))).Should().BeTrue();
+        stopping.IsCompleted.Should().BeFalse();
+        wire.HalfClose();
+        await stopping;
+    }
+
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task HealthAndMetrics_AreOnBothListeners(string server)
     {

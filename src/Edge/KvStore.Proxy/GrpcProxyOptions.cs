@@ -66,5 +66,8 @@ public sealed record GrpcProxyOptions
     /// <summary>How long open calls may go on when the proxy stops. Shorter than the listener's patience, so that each call gets a status.</summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long clients then have to read their last answers and close their connections. A guess; it matters only for a client that stalls.</summary>
+    public TimeSpan CloseTime { get; init; } = TimeSpan.FromSeconds(2);
+
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

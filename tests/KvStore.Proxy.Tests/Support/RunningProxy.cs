@@ -29,7 +29,7 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
         {
             var command = new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, ["--listen-addr", address, "--advertise-client-url", address, "--endpoints", endpoints, .. flags]));
             var options = await command.PrepareAsync(logger, stop);
-            options = options with { CacheAgeMax = TimeSpan.FromHours(1), AnswerTimeMax = Patience, StopTime = Patience, Channel = options.Channel with { ConnectTimeout = Patience } };
+            options = options with { CacheAgeMax = TimeSpan.FromHours(1), AnswerTimeMax = Patience, StopTime = Patience, CloseTime = Patience, Channel = options.Channel with { ConnectTimeout = Patience } };
             await command.ServeAsync(change(options), logger, onReady, stop);
         });
 

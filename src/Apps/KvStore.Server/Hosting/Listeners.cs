@@ -99,6 +99,7 @@ internal static class Listeners
                 listen.UseTlsOrClearText(options, limits);
             else
                 listen.UseTls(options, limits);
+            listen.UseLingeringClose(limits);
         }
 
         if (endpoint.IsUnix)

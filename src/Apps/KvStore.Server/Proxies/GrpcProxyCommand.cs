@@ -65,7 +65,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         try
         {
             open.Add(await Listeners.StartAsync(
-                sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
+                sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(options), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
                 pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync), descriptors.Clients).ConfigureAwait(false));
             if (Hosting.ListenMetrics.Count > 0)
             {
@@ -81,7 +81,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
         finally
         {
-            using var late = new CancellationTokenSource(Listeners.SnapshotTime);
+            using var late = new CancellationTokenSource(options.StopTime + options.CloseTime);
             await EndCallsAsync(proxy, calls, late.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Task.WhenAll(open.Select(listener => listener.StopAsync(late.Token))).ConfigureAwait(false);
             foreach (var listener in open)
@@ -90,10 +90,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
     }
 
-    /// <summary>
-    /// A stopping listener closes a connection in the moment that its last call ends, and the client may then miss the call's status.
-    /// So the calls end first, at least one pause before the listeners stop.
-    /// </summary>
+    /// <summary>The calls end at least one pause before the listeners stop, so that clients get their statuses before the GOAWAY frame.</summary>
     private static async Task EndCallsAsync(GrpcProxy proxy, GrpcMiddleware calls, CancellationToken late)
     {
         var hadCalls = calls.CallsInFlight > 0;
@@ -105,8 +102,9 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
     }
 
-    private GrpcKestrelOptions Limits() => new()
+    private GrpcKestrelOptions Limits(GrpcProxyOptions options) => new()
     {
+        CloseTime = options.CloseTime,
         ClientPingTimeMin = Hosting.ClientPingTimeMin,
         KeepAliveInterval = Hosting.KeepAliveInterval,
         KeepAliveTimeout = Hosting.KeepAliveTimeout,

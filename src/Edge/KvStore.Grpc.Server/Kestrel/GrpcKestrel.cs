@@ -121,5 +121,8 @@ public sealed record GrpcKestrelOptions
     /// </summary>
     public long ResponseBufferBytes { get; init; } = 64 * 1024;
 
+    /// <summary>How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>). Zero: not at all.</summary>
+    public TimeSpan CloseTime { get; init; }
+
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }
