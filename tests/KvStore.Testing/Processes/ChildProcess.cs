@@ -92,6 +92,9 @@ public sealed partial class ChildProcess : IDisposable
     {
         if (!_process.HasExited)
             Signal(_process.Id, signal);
+        // One thread gets the signal, and the others go on serving until that one has had the processor.
+        if (signal == SignalStop && !SpinWait.SpinUntil(() => HasExited || IsStopped(), EndLimit))
+            throw new TimeoutException($"{_process.StartInfo.FileName} did not stop within {EndLimit}");
     }
 
     /// <summary>Sends a signal to a process that a test has started otherwise.</summary>
@@ -125,6 +128,8 @@ public sealed partial class ChildProcess : IDisposable
 
         _process.Dispose();
     }
+
+    private bool IsStopped() => File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/status")).Contains("State:\tT", StringComparison.Ordinal);
 
     // Most have none, and .NET looks at every process of the machine to find them.
     private bool HasChildren()

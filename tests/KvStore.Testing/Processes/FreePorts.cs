@@ -23,31 +23,25 @@ public static class FreePorts
 
     public static int[] Take(int count)
     {
-        var listeners = new List<TcpListener>(count);
+        int[] ports = [.. Enumerable.Range(0, SliceSize).Select(_ => _firstOfSlice + (int)((uint)Interlocked.Increment(ref _next) % SliceSize)).Where(IsFree).Take(count)];
+        return ports.Length == count ? ports : throw new InvalidOperationException($"fewer than {count} ports are free");
+    }
+
+    /// <summary>
+    /// The probe must not listen. A child process that another thread is just starting keeps a copy of it for a moment, which would accept
+    /// connections and keep a server from binding the port.
+    /// </summary>
+    private static bool IsFree(int port)
+    {
+        using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            for (var tries = 0; listeners.Count < count; tries++)
-            {
-                if (tries > SliceSize)
-                    throw new InvalidOperationException($"fewer than {count} ports are free");
-                var listener = new TcpListener(IPAddress.Loopback, _firstOfSlice + (int)((uint)Interlocked.Increment(ref _next) % SliceSize));
-                try
-                {
-                    listener.Start();
-                    listeners.Add(listener);
-                }
-                catch (SocketException taken) when (taken.SocketErrorCode is SocketError.AddressAlreadyInUse or SocketError.AccessDenied)
-                {
-                    listener.Dispose();
-                }
-            }
-
-            return [.. listeners.Select(listener => ((IPEndPoint)listener.LocalEndpoint).Port)];
+            probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            return true;
         }
-        finally
+        catch (SocketException taken) when (taken.SocketErrorCode is SocketError.AddressAlreadyInUse or SocketError.AccessDenied)
         {
-            foreach (var listener in listeners)
-                listener.Dispose();
+            return false;
         }
     }
 

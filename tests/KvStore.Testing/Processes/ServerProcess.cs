@@ -9,7 +9,7 @@ public sealed class ServerProcess : IDisposable
     /// <summary>For a start or an end on a machine that many others keep busy.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
+    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(30) };
 
     private readonly string _program;
     private readonly string[] _arguments;
