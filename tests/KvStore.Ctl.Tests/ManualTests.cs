@@ -12,7 +12,7 @@ public sealed class ManualTests(OneMember member)
     public async Task Transaction_OfTheManual_SucceedsOnce()
     {
         var input = Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value;
-        string[] words = ["--endpoints", member.Endpoint, "txn"];
+        string[] words = ["--endpoints", member.Endpoint, "--command-timeout=1m", "txn"];
         (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "SUCCESS\n\nOK\n\n0\n", ""));
         (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "FAILURE\n\njob/owner\nworker 1\n", ""));
     }

@@ -52,6 +52,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
         using var service = await StartAsync("only");
         var term = await NextTermAsync();
         await Server.RestartAsync();
+        // The client may not have noticed yet that its connection broke, and it repeats only reads.
+        await service.Kv.GetAsync(term.Leadership.Key);
         await term.Leadership.ProclaimAsync("still here");
         term.Cancelled.Task.IsCompleted.Should().BeFalse();
     }
@@ -104,6 +106,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
 
     private sealed class Candidate(IKvClient client, string name, ChannelWriter<Term> terms) : LeaderService(client, "jobs", NullLogger.Instance)
     {
+        public IKvCalls Kv { get; } = client.Kv;
+
         protected override TimeSpan TimeToLive => Hour;
 
         protected override string Identity => name;

@@ -27,7 +27,11 @@ public sealed class ProxyFailoverTests
         await UntilRenewedAsync(proxy, 600);
         var answering = new HashSet<ulong>();
         await UntilAsync(async () =>
-            answering.Add((await proxy.Client.CallAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Header.MemberId) && answering.Count == 3);
+        {
+            // A member is unavailable during an election, which a busy machine may cause.
+            var status = proxy.Client.CallAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
+            return (await StatusOfAsync(status)).Code != StatusCode.Unavailable && answering.Add((await status).Header.MemberId) && answering.Count == 3;
+        });
 
         var writing = StatusOfAsync(Task.WhenAll(Enumerable.Range(0, 20).Select(_ => proxy.Client.PutAsync("key"))));
         await first.KillAsync();

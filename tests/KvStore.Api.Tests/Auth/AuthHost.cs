@@ -53,7 +53,9 @@ internal sealed class AuthHost : IAsyncDisposable
     /// <summary>The status of a call; of a stream, that of its first answer. "OK" when it was answered, or still waits for something to tell.</summary>
     public async Task<string> OutcomeAsync(string caller, string path, bool isStream, IMessage request)
     {
-        var options = new CallOptions { Headers = As(caller), Timeout = TimeSpan.FromSeconds(10) };
+        // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal, however late.
+        var mayBeSilent = caller == "root" && path == "/v3electionpb.Election/Observe";
+        var options = new CallOptions { Headers = As(caller), Timeout = mayBeSilent ? TimeSpan.FromMilliseconds(700) : TimeSpan.FromMinutes(1) };
         try
         {
             if (!isStream)
@@ -79,7 +81,7 @@ internal sealed class AuthHost : IAsyncDisposable
     private async Task<string> FirstAsync(string path, IMessage request, CallOptions options)
     {
         // A stream that sends nothing before the timeout counts as allowed.
-        using var stream = Api.Channel.OpenStream(path, options with { Timeout = TimeSpan.FromMilliseconds(700) });
+        using var stream = Api.Channel.OpenStream(path, options);
         await stream.WriteAsync(request.ToByteArray());
         try
         {

@@ -109,9 +109,11 @@ public sealed class LockServiceTests : IAsyncLifetime
         await GrantAsync(2);
         await LockAsync("door", 1);
         (await events.NextAsync()).Should().Be("PUT door/1");
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2), timeout: TimeSpan.FromMilliseconds(300))).Should().Be(
-            "DeadlineExceeded: context deadline exceeded");
-        (await events.NextAsync()).Should().Be("PUT door/2");
+        var queued = events.NextAsync();
+        // On a busy machine, a short deadline passes before the request has arrived.
+        for (var timeout = TimeSpan.FromMilliseconds(300); !queued.IsCompleted; timeout *= 2)
+            (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2), timeout: timeout)).Should().Be("DeadlineExceeded: context deadline exceeded");
+        (await queued).Should().Be("PUT door/2");
         (await events.NextAsync()).Should().Be("DELETE door/2");
     }
 

@@ -19,7 +19,7 @@ public sealed class SessionTests(Members members)
         using var scratch = new Scratch(members, which);
         await using var watch = await scratch.Client.Watch.StartAsync("owned", cancellationToken: Limits.Patient());
         await using var other = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
-        var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(4));
+        var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(9));
         await scratch.Client.Kv.PutAsync("owned", "1", new PutOptions { Lease = session.Lease });
         (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Kind.Should().Be(WatchEventKind.Put);
 

@@ -50,7 +50,7 @@ public sealed class LockSignalTests(OneMember member)
     public async Task Program_EndedByASignal_IsReportedAsByEtcdctl(string signal)
     {
         Task<ProcessResult> RunAsync(string tool) =>
-            ChildProcess.RunAsync(tool, ["--endpoints", member.Endpoint, "lock", _name, "--", "sh", "-c", $"kill -{signal} $$"]);
+            ChildProcess.RunAsync(tool, ["--endpoints", member.Endpoint, "lock", _name, "--ttl=600", "--", "sh", "-c", $"kill -{signal} $$"]);
         var ours = await RunAsync(Checkout.Ctl);
         ours.ExitCode.Should().Be(255);
         ours.Should().Be(await RunAsync(Checkout.Etcdctl));

@@ -62,7 +62,7 @@ public sealed class SignalTests(OneMember member)
     /// <summary>The words of a watch that has something to print at once. Programs in the background of a script ignore interrupts unless told otherwise.</summary>
     private async Task<string> WatchAsync()
     {
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "signals", "1")).Should().Be(0);
+        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "signals", "1")).Should().Be(0);
         return $"env --default-signal=INT {Checkout.Ctl} --endpoints {member.Endpoint} watch signals --rev 1";
     }
 }

@@ -22,7 +22,7 @@ public sealed class TerminalSettingsTests(OneMember member)
     [Fact]
     public async Task LockInTheBackground_ContinuedAndEnded_KeepsTheSettingsOfOtherPrograms() =>
         (await RunAsync("""
-            $kvctl lock terminal-settings </dev/tty >held &
+            $kvctl lock terminal-settings --ttl=600 </dev/tty >held &
             until [ -s held ]; do sleep 0.02; done
             stty -echo -icanon
             before=$(stty -g)

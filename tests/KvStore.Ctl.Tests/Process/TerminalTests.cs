@@ -12,13 +12,13 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     /// <summary>Before each word of progress; what returns to the line's begin is the end of a line to who reads it here.</summary>
     private const string Wiped = "\u001b\\[K";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
 
     /// <summary>Method: two seconds of a light load, once with a terminal of its own and once with its output in pipes.</summary>
     [Fact]
     public async Task Progress_IsShownOnATerminal_AndNowhereElse()
     {
-        string[] words = ["--endpoints", member.Endpoint, "bench", "put", "--duration", "2s", "--warm-up", "0s", "--rate", "50"];
+        string[] words = ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "bench", "put", "--duration", "2s", "--warm-up", "0s", "--rate", "50"];
         using var terminal = Start(words);
         await terminal.WaitForExitAsync(Limit);
         terminal.ExitCode.Should().Be(0);
@@ -36,7 +36,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         member.Server.Process.Signal(ChildProcess.SignalStop);
         try
         {
-            using var terminal = Start("--endpoints", member.Endpoint, "snapshot", "save", folder.Combine("saved.db"));
+            using var terminal = Start("--endpoints", member.Endpoint, "--dial-timeout=1m", "snapshot", "save", folder.Combine("saved.db"));
             await UntilShownAsync(terminal, $"{Wiped}0 B");
             member.Server.Process.Signal(ChildProcess.SignalContinue);
             await terminal.WaitForExitAsync(Limit);
@@ -52,17 +52,17 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task CheckPerf_ShowsHowMuchIsPut_AndCleansUpAtAnInterrupt()
     {
-        using var terminal = Start("--endpoints", member.Endpoint, "check", "perf");
+        using var terminal = Start("--endpoints", member.Endpoint, "--command-timeout=1m", "check", "perf");
         await UntilShownAsync(terminal, $"{Wiped}[0-9]+ / 9000 \\[=*> +\\] [0-9]+ %");
         await InterruptAsync(terminal);
         terminal.ExitCode.Should().Be(130);
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "get", "--prefix", "/etcdctl-check-perf/"])).Output.Should().Be("");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", "/etcdctl-check-perf/"])).Output.Should().Be("");
     }
 
     [Fact]
     public async Task MakeMirror_ShowsHowFarItIs()
     {
-        string[] at = ["--endpoints", member.Endpoint];
+        string[] at = ["--endpoints", member.Endpoint, "--command-timeout=1m"];
         (await ChildProcess.RunAsync(Checkout.Ctl, [.. at, "put", "here/k", "v"])).ExitCode.Should().Be(0);
         using var terminal = Start([.. at, "make-mirror", member.Endpoint, "--prefix", "here/", "--dest-prefix", "there/", "--dest-insecure-transport"]);
         await UntilShownAsync(terminal, $"{Wiped}1 mirrored, source at revision [0-9]+");

@@ -55,14 +55,14 @@ public sealed class CtlComparisonTests
         using var server = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"));
         server.Start();
         await server.UntilReadyAsync();
-        var variables = new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = server.Endpoint, ["ETCDCTL_WRITE_OUT"] = "json" };
+        var variables = new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = server.Endpoint, ["ETCDCTL_WRITE_OUT"] = "json", ["ETCDCTL_COMMAND_TIMEOUT"] = "50s" };
         var json = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing"], environment: variables);
         json.Output.Should().StartWith("{\"header\":{");
         variables["KVCTL_WRITE_OUT"] = "fields";
         var fields = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing"], environment: variables);
         fields.Output.Should().StartWith("\"ClusterID\" : ");
         var flag = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing", "-w", "simple"], environment: variables);
-        flag.Output.Should().Be("");
+        (flag.ExitCode, flag.Output).Should().Be((0, ""));
     }
 
     [Fact]

@@ -92,7 +92,7 @@ public sealed class CorruptMemberTests : IDisposable
         for (var i = 0; i < 20; i++)
             await client.Kv.PutAsync(Put("key" + i, i == 7 ? value : "same"));
         var file = _folder.Combine(value + ".db");
-        var saved = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", server.Endpoint, "snapshot", "save", file]);
+        var saved = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "snapshot", "save", file]);
         saved.ExitCode.Should().Be(0, saved.Errors);
         return file;
     }

@@ -47,7 +47,7 @@ public sealed class MovingTests
         // etcd ignores the bucket of limits.
         await here.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Keys = 1 });
         var back = folder.Combine("ours.db");
-        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "snapshot", "save", back, "--format", "etcd");
+        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--dial-timeout=1m", "snapshot", "save", back, "--format", "etcd");
         (await RunAsync(Checkout.Ctl, "snapshot", "status", back)).Output.Should().Be(
             (await RunAsync(Etcdutl, "snapshot", "status", back)).Output.TrimEnd() + ", 3.7.0\n");
         var returned = folder.Combine("returned");
@@ -225,12 +225,12 @@ public sealed class MovingTests
         await ours.UntilReadyAsync();
         (await AskAsync(ours)).Should().Equal(expected);
 
-        var refused = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", ours.Endpoint, "--user", "alice:wonder", "snapshot", "save", folder.Combine("stolen")]);
+        var refused = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", ours.Endpoint, "--user", "alice:wonder", "--dial-timeout=1m", "snapshot", "save", folder.Combine("stolen")]);
         (refused.ExitCode, refused.Errors).Should().Be((1, "Error: etcdserver: permission denied\n"));
         Directory.GetFiles(folder.Path, "stolen*").Should().BeEmpty();
 
         var back = folder.Combine("ours.db");
-        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--user", "root:secret", "snapshot", "save", back);
+        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--user", "root:secret", "--dial-timeout=1m", "snapshot", "save", back);
         using var again = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("again"));
         await RunAsync(Etcdutl, ["snapshot", "restore", back, "--data-dir", folder.Combine("again"), .. Founding(again)]);
         again.Start();

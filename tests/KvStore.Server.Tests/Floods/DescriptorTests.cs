@@ -42,6 +42,7 @@ public sealed class DescriptorTests(ITestOutputHelper output)
                 wire.Dispose();
         }
 
+        await member.UntilLoggedAsync("too many connections; new ones are closed");
         var line = member.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains("too many connections; new ones are closed", StringComparison.Ordinal)).Which;
         line.Should().Contain("\"open-files-limit\":1024");
 

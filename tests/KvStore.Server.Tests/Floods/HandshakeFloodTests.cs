@@ -59,8 +59,9 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
 
                 // A busy machine takes so long for the second port that the first has closed what it held.
                 var now = ProcessFigures.Of(member.Process.Id);
-                during = now.Descriptors > during.Descriptors ? now : during;
                 await PutAsync(cluster);
+                // The kernel completes connections before the member accepts them. The put's connection was accepted after those of the flood.
+                during = new[] { during, now, ProcessFigures.Of(member.Process.Id) }.MaxBy(figures => figures.Descriptors);
             }
 
             during.Descriptors.Should().BeGreaterThan(before.Descriptors + (OnEachPort / 2), $"{during.Descriptors} descriptors: the flood was none");

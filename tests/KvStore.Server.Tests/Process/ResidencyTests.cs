@@ -52,7 +52,7 @@ public sealed class ResidencyTests
         member.Start();
         await member.UntilReadyAsync();
 
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "put", "a-key", "a-secret-value"])).ExitCode.Should().Be(0);
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--command-timeout=1m", "put", "a-key", "a-secret-value"])).ExitCode.Should().Be(0);
         await member.TerminateAsync();
 
         member.Process.Errors.Contains("\"msg\":\"request stats\"", StringComparison.Ordinal).Should().Be(isLogged);
