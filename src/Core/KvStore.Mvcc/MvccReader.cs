@@ -39,6 +39,12 @@ public abstract class MvccReader
         return false;
     }
 
+    /// <summary>
+    /// The live key at a position among all live keys of the latest revision. The position counts keys, or bytes as <see cref="Measure"/>
+    /// does, from 0 to below their total. The cost is O(log n).
+    /// </summary>
+    public ReadOnlySpan<byte> KeyAt(long position, bool inBytes) => IndexSelect.KeyAt(_slabs, Root, position, inBytes);
+
     /// <summary>Iterates over the live keys of a range at a revision, in ascending order.</summary>
     public KeyCursor Seek(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, Revision at) => new(_slabs, Root, key, end, MainOf(at));
 
