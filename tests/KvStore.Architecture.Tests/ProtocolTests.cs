@@ -26,7 +26,7 @@ public sealed class ProtocolTests
     private static FileDescriptor[] Files() =>
     [
         RpcReflection.Descriptor, KvReflection.Descriptor, AuthReflection.Descriptor, ElectionReflection.Descriptor,
-        LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor,
+        LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, Protocol.Tops.TopReflection.Descriptor,
     ];
 
     private static IEnumerable<string> Describe(FileDescriptor file)

@@ -47,7 +47,7 @@ public sealed class RpcTests : IDisposable
     }
 
     private static FileDescriptor[] Files() =>
-        [RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor];
+        [RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, Protocol.Tops.TopReflection.Descriptor];
 
     private static List<string> Sorted(IEnumerable<string> paths) => [.. paths.Order(StringComparer.Ordinal)];
 

@@ -77,5 +77,7 @@ public sealed record ApiOptions
     /// <summary>Pause before a message is offered again to a lane that is full.</summary>
     public TimeSpan LaneRetryInterval { get; init; } = TimeSpan.FromMilliseconds(1);
 
+    public TopOptions Top { get; init; } = new();
+
     public required TimeProvider Time { get; init; }
 }

@@ -13,6 +13,8 @@ public sealed class EtcdServices : IDisposable
 {
     private readonly LeaderMonitor _leaders;
     private readonly RequestRules _rules;
+    private readonly CallRecorder? _recorder;
+    private readonly TopService _top;
     private readonly PasswordHasher _passwords;
 
     /// <param name="node">The node. It sends its replies to <paramref name="calls"/>.</param>
@@ -57,6 +59,10 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
         Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(new HealthService(Table.HasService))]);
+        _recorder = calls.Stages is { } stages ? new CallRecorder(stages, options) : null;
+        _top = new TopService(node, gateway, _recorder, headers, options);
+        Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
+        PrefixMetrics = new PrefixMetrics(node, options.Top);
         var health = new HealthCounts();
         HealthEndpoint = new HealthEndpoint(node, gateway, _leaders, health);
         VersionEndpoint = new VersionEndpoint(node, options);
@@ -74,14 +80,20 @@ public sealed class EtcdServices : IDisposable
 
     public VersionEndpoint VersionEndpoint { get; }
 
+    public PrefixMetrics PrefixMetrics { get; }
+
     public MemberMetrics Metrics { get; }
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.Admit"/>.</summary>
     public GrpcStatus Admit(GrpcCall call) => _rules.Admit(call);
 
+    /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service.</summary>
+    public void Record(GrpcCall call, GrpcStatus status) => _recorder?.OnFinished(call, status);
+
     public void Dispose()
     {
         _leaders.Dispose();
+        _top.Dispose();
         _passwords.Dispose();
     }
 }

@@ -26,13 +26,14 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";
 
     /// <summary>
-    /// A learner answers Status, serializable ranges (the handler checks that) and the snapshot stream. It also answers Health, which is
-    /// not an etcd service.
+    /// A learner answers Status, serializable ranges (the handler checks that) and the snapshot stream. It also answers Health and Top,
+    /// which are not etcd services.
     /// </summary>
     private static bool IsAllowedOnLearner(RpcMethod method) => method.Path is
         "/etcdserverpb.Maintenance/Status" or
         "/etcdserverpb.Maintenance/Snapshot" or
         "/etcdserverpb.KV/Range" or
+        TopService.Path or
         "/grpc.health.v1.Health/Check" or
         "/grpc.health.v1.Health/Watch";
 

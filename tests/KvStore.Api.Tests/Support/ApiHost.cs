@@ -76,6 +76,7 @@ internal sealed class ApiHost : IAsyncDisposable
         var app = builder.Build();
         var middleware = new GrpcMiddleware(services.Table, new GrpcMiddlewareOptions
         {
+            OnFinished = services.Record,
             Admit = services.Admit, Stopping = stopping.Token, Answers = answers ?? AnswerBudget.OfProcess(options.Time),
         });
         var json = new JsonGateway(middleware);

@@ -231,6 +231,11 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>True: measure the time of each call.</summary>
     public required bool MeasuresCalls { get; init; }
 
+    public static readonly ServerFlag<long> MetricsPrefixDepthFlag = Logging.Int("metrics-prefix-depth", "0", "Show the largest key prefixes of this depth in the metrics, which need no login. 0: off.");
+    public static readonly ServerFlag<string> MetricsPrefixDelimiterFlag = Logging.Text("metrics-prefix-delimiter", "/", "Text that separates the parts of a key, for --metrics-prefix-depth.");
+    public static readonly ServerFlag<long> TopBufferBytesFlag = Logging.Int("top-buffer-bytes", "8388608", "Memory for the latest calls, which kvctl top counts: 1 to 256 MiB, in bytes. 0: off.");
+    public required Api.TopOptions Top { get; init; }
+
     public static readonly ServerFlag<bool> EnableDistributedTracingFlag = Logging.Bool("enable-distributed-tracing", "false", "Send traces of calls to an OpenTelemetry collector (OTLP over gRPC).");
     public static readonly ServerFlag<string> DistributedTracingAddressFlag = Logging.Text("distributed-tracing-address", "localhost:4317", "Address of the collector: host:port.");
     public static readonly ServerFlag<string> DistributedTracingServiceNameFlag = Logging.Text("distributed-tracing-service-name", "etcd", "Service name in traces.");

@@ -89,6 +89,7 @@ internal static class ServerOptionsReader
                 : progress < ProgressIntervalMin ? ProgressIntervalMin : progress,
             Tracing = TracingSettings.Read(settings),
             MeasuresCalls = ReadChoice(settings, MetricsFlag, "basic", "extensive") == "extensive",
+            Top = TopSettings.Read(settings),
             ClientTls = clientTls,
             PeerTls = peerTls,
             PeerClientTls = settings.IsSet(PeerClientCertFileFlag)

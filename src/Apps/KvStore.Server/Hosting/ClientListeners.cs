@@ -46,6 +46,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             OnFinished = (call, status) =>
             {
                 calls.OnFinished(call, status);
+                services.Record(call, status);
                 metrics.Slow.OnFinished(call, status);
             },
             OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),

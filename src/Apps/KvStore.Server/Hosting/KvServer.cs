@@ -72,6 +72,7 @@ internal sealed class KvServer : IAsyncDisposable
             RequestBytesMax = options.RequestBytesMax,
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
+            Top = options.Top,
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),
             SweepInterval = Timeout.InfiniteTimeSpan,
@@ -147,7 +148,7 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
-        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied };
+        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
         if (_options.Maintenance.ForcesNewCluster)

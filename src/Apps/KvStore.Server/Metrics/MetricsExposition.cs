@@ -54,6 +54,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     public void OnSynced(TimeSpan took)
     {
         _walSync.Observe(took);
+        Trace?.Stages?.OnSynced(took);
         if (took > SlowSync)
             OnSlowSync?.Invoke(took);
     }
@@ -84,6 +85,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     {
         services.Metrics.WriteTo(text);
         calls.WriteTo(text, middleware);
+        services.PrefixMetrics.WriteTo(text);
         foreach (var histogram in (Histogram[])[_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never])
             histogram.WriteFamilyTo(text);
         foreach (var name in new[] { "etcd_debugging_store_expires_total", "etcd_debugging_store_watch_requests_total", "etcd_debugging_store_watchers" })

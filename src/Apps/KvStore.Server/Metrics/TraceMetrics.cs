@@ -32,6 +32,9 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     /// <summary>Called with the time and the bytes of each applied command.</summary>
     public Action<TimeSpan, ReadOnlyMemory<byte>>? OnApplied { get; init; }
 
+    /// <summary>Is told when batches begin and end. Null if the member records no calls.</summary>
+    public StageClock? Stages { get; init; }
+
     public void Emit(in TraceEvent traceEvent)
     {
         switch (traceEvent.Kind)
@@ -41,10 +44,15 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
                 break;
             case TraceKind.ApplyStarted:
                 _applied.Begin();
+                Stages?.OnApplyStarted();
+                break;
+            case TraceKind.Applied:
+                Stages?.OnApplied();
                 break;
             case TraceKind.EntryApplied:
                 var took = _applied.OnApplied((CommandKind)traceEvent.A, traceEvent.B != 0);
                 OnApplied?.Invoke(took, traceEvent.Data);
+                Stages?.OnEntryApplied();
                 break;
             case TraceKind.LeaseGranted:
                 _leaseSeconds.Observe((double)traceEvent.B);

@@ -89,6 +89,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             case WatchMessageKind.StoreReplaced:
                 OnStoreReplaced(message.History!);
                 break;
+            case WatchMessageKind.ListWatchers:
+                message.OnListed!(ListWatchers());
+                break;
             case WatchMessageKind.CatchUp:
                 _catchUpIsPosted = false;
                 break;
@@ -124,6 +127,19 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
                 Check.Broken("every kind of watch message has a handler");
                 break;
         }
+    }
+
+    private ListedWatcher[] ListWatchers()
+    {
+        var (listed, count) = (new ListedWatcher[_watchers], 0);
+        foreach (var stream in _streams.Values)
+        {
+            foreach (var watcher in stream.Watchers.Values)
+                listed[count++] = new ListedWatcher(stream.Sink, watcher.Range.Range.From);
+        }
+
+        Check.That(count == _watchers, "every watcher belongs to an open stream");
+        return listed;
     }
 
     private void Flush()

@@ -19,6 +19,8 @@ public readonly record struct WatchMessage
 
     public IWatchHistory? History { get; private init; }
 
+    public Action<ListedWatcher[]>? OnListed { get; private init; }
+
     public long WatchId { get; private init; }
 
     public int Frames { get; private init; }
@@ -56,6 +58,9 @@ public readonly record struct WatchMessage
     public static WatchMessage StoreReplaced(IWatchHistory history) =>
         new() { Kind = WatchMessageKind.StoreReplaced, History = history };
 
+    /// <summary>The lane calls <paramref name="onListed"/> with all watchers. It must not block.</summary>
+    public static WatchMessage ListWatchers(Action<ListedWatcher[]> onListed) => new() { Kind = WatchMessageKind.ListWatchers, OnListed = onListed };
+
     internal static WatchMessage CatchUp() => new() { Kind = WatchMessageKind.CatchUp };
 }
 
@@ -88,7 +93,12 @@ public enum WatchMessageKind
 
     /// <summary>Sent by the lane to itself: unsynced watchers can continue.</summary>
     CatchUp,
+
+    ListWatchers,
 }
+
+/// <summary>A watcher's stream, and the first key of its range.</summary>
+public readonly record struct ListedWatcher(IWatchStreamSink Sink, ReadOnlyMemory<byte> Key);
 
 /// <summary>The number of a watch stream on this member. The edge chooses it, and never uses one twice in the same process.</summary>
 public readonly record struct WatchStreamId(long Value)

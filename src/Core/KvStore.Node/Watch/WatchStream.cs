@@ -17,6 +17,8 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
 
     public WatchStreamId Id { get; } = id;
 
+    public IWatchStreamSink Sink => sink;
+
     public Dictionary<long, WatcherState> Watchers { get; } = [];
 
     public LinkedList<WatcherState> Unsynced { get; } = [];

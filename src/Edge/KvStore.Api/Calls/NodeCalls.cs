@@ -71,7 +71,7 @@ public sealed class NodeCalls
         CommandWriter.Write(command, id, Encode(caller), kind, request);
         if (command.WrittenCount > _options.RequestBytesMax)
             return Refused(EtcdErrors.RequestTooLarge);
-        var reply = _calls.Begin(id);
+        var reply = _calls.Begin(id, call, isCommand: true);
         return Await(call, id, reply, _node.TryPropose(id, command.WrittenMemory));
     }
 
@@ -88,7 +88,7 @@ public sealed class NodeCalls
     public ValueTask<Reply> AskAsync(GrpcCall? call, NodeRequest request)
     {
         var id = _ids.Next();
-        var reply = _calls.Begin(id);
+        var reply = _calls.Begin(id, call, isCommand: false);
         return Await(call, id, reply, _node.TryAsk(id, request));
     }
 

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -27,6 +28,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public PendingCalls(ApiOptions options)
     {
         _options = options;
+        Stages = options.Top.BufferBytes > 0 ? new StageClock(options.Time) : null;
         _spare = new DefaultObjectPool<PendingCall>(new Policy(this), options.PooledCallsMax);
         for (var i = 0; i < Stripes; i++)
             _stripes[i] = new Stripe();
@@ -38,12 +40,19 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// </summary>
     public Func<long, EtcdError> TimeoutError { get; set; } = static _ => EtcdErrors.Timeout;
 
+    /// <summary>Null if the member records no calls.</summary>
+    public StageClock? Stages { get; }
+
     public int Count => _stripes.Sum(stripe => stripe.Count);
 
     /// <summary>Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.</summary>
-    public ValueTask<Reply> Begin(RequestId request)
+    public ValueTask<Reply> Begin(RequestId request) => Begin(request, marked: null, isCommand: false);
+
+    /// <summary>As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="GrpcCall.Marks"/> of a client's call.</summary>
+    internal ValueTask<Reply> Begin(RequestId request, GrpcCall? marked, bool isCommand)
     {
         var call = _spare.Get();
+        (call.Marked, call.IsCommand) = (marked, isCommand);
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
         var task = call.Begin(request, now, now + (long)(limit * _options.Time.TimestampFrequency));
@@ -188,6 +197,10 @@ internal sealed class PendingCall(PendingCalls table) : IValueTaskSource<Reply>
 
     public long Started { get; private set; }
 
+    public GrpcCall? Marked { get; set; }
+
+    public bool IsCommand { get; set; }
+
     public ValueTask<Reply> Begin(RequestId request, long started, long deadline)
     {
         Request = request;
@@ -198,7 +211,13 @@ internal sealed class PendingCall(PendingCalls table) : IValueTaskSource<Reply>
 
     public void Prolong() => Deadline = long.MaxValue;
 
-    public void Complete(in Reply reply) => _source.SetResult(reply);
+    public void Complete(in Reply reply)
+    {
+        if (Marked is { } call && table.Stages is { } stages)
+            call.Marks = stages.OnReplied(call.Marks, Started, IsCommand);
+        Marked = null;
+        _source.SetResult(reply);
+    }
 
     public Reply GetResult(short token)
     {

@@ -143,6 +143,8 @@ public static class MetricTable
         new("dotnet_thread_pool_work_items_total", Counter, "Work items that the thread pool has finished."),
         new("dotnet_monitor_lock_contentions_total", Counter, "Times that a thread had to wait for a lock."),
 
+        new("kvstore_prefix_keys", Gauge, "Keys of the 20 prefixes with the most keys. Only with --metrics-prefix-depth."),
+        new("kvstore_prefix_bytes", Gauge, "Bytes of the keys and latest values of the 20 largest prefixes. Only with --metrics-prefix-depth."),
         new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires."),
         new("kvstore_limit_max", Gauge, "Keys, bytes or writes per second that the limit of a prefix allows."),

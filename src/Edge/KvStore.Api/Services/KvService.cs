@@ -129,6 +129,8 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
             return context.Refuse(EtcdErrors.TooManyRequests);
         var reply = await limits.ProposeAsync(call, kind, request).ConfigureAwait(false);
+        if (kind == CommandKind.Txn)
+            call.FailedBranches = TxnBranches.Failed(reply.Body.Span);
         return reply.Error is { } refused ? context.Refuse(refused) : headers.Answer(reply.Revision, reply.Body);
     }
 
@@ -161,6 +163,8 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
                 break;
         }
 
+        if (error is null && kind == ReadKind.Txn)
+            call.FailedBranches = TxnBranches.Failed(body.WrittenSpan);
         if (error is null)
             return new PooledAnswer(_bodies, body) { Head = headers.Encoded(revision) };
         _bodies.Return(body);

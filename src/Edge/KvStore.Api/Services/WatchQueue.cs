@@ -20,6 +20,12 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 
     public required Action EndCall { get; init; }
 
+    /// <summary>The bytes of the client's address, for the Top service.</summary>
+    public ReadOnlyMemory<byte> Client { get; init; }
+
+    /// <summary>The stream's user, for the Top service. Set before a watcher is created.</summary>
+    public string? User { get; set; }
+
     /// <summary>Flushed frames that the reader has not taken yet.</summary>
     public int Count
     {

@@ -26,7 +26,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         var call = GrpcCall.Of(context);
         using var ending = leaders.Link(call, out var leaderLost);
         var stream = new WatchStreamId(Interlocked.Increment(ref _streams));
-        var queue = new WatchQueue { EndCall = call.GiveUp() };
+        var queue = new WatchQueue { EndCall = call.GiveUp(), Client = CallRecorder.ClientOf(call) };
         await _lane.PostAsync(WatchMessage.OpenStream(stream, queue), ending.Token).ConfigureAwait(false);
         try
         {
@@ -64,7 +64,10 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
         {
             if (await MessageAsync(call, stream, requests.Current).ConfigureAwait(false) is { } posted)
+            {
+                queue.User ??= call.User;
                 await _lane.PostAsync(posted, cancellationToken).ConfigureAwait(false);
+            }
             // Wait if the client sends requests without reading the answers; nothing else limits those.
             while (queue.Count > options.WatchResponsesMax)
                 await Task.Delay(options.LaneRetryInterval, options.Time, cancellationToken).ConfigureAwait(false);

@@ -66,6 +66,14 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
 
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
 
+    /// <summary>The timestamp at which the call began.</summary>
+    public long Arrived => _arrived;
+
+    public CallMarks Marks { get; set; }
+
+    /// <summary>For a transaction, the application notes here which branches ran.</summary>
+    public uint FailedBranches { get; set; }
+
     /// <summary>Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.</summary>
     public CancellationToken CancellationToken => (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
 

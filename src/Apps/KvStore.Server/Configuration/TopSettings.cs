@@ -1,0 +1,27 @@
+using System.Text;
+using KvStore.Api;
+using static KvStore.Server.ServerOptions;
+
+namespace KvStore.Server;
+
+/// <summary>Reads the flags for `kvctl top` and for the metrics of prefixes.</summary>
+internal static class TopSettings
+{
+    /// <summary>Four times what the processors' open blocks may take.</summary>
+    private const int BufferBytesMin = 1 << 20;
+
+    /// <summary>A report on a full buffer of this size takes about a second.</summary>
+    private const int BufferBytesMax = 256 << 20;
+
+    public static TopOptions Read(Settings settings)
+    {
+        var (bytes, depth, delimiter) = (settings.Get(TopBufferBytesFlag), settings.Get(MetricsPrefixDepthFlag), settings.Get(MetricsPrefixDelimiterFlag));
+        if (bytes is not (0 or (>= BufferBytesMin and <= BufferBytesMax)))
+            throw settings.Invalid(TopBufferBytesFlag, $"must be 0, or {BufferBytesMin} to {BufferBytesMax}");
+        if (depth is < 0 or > TopOptions.DepthMax)
+            throw settings.Invalid(MetricsPrefixDepthFlag, $"must be 0 to {TopOptions.DepthMax}");
+        if (Encoding.UTF8.GetByteCount(delimiter) is 0 or > TopOptions.DelimiterBytesMax)
+            throw settings.Invalid(MetricsPrefixDelimiterFlag, $"must have 1 to {TopOptions.DelimiterBytesMax} bytes");
+        return new TopOptions { BufferBytes = (int)bytes, MetricsDepth = (int)depth, MetricsDelimiter = delimiter };
+    }
+}

@@ -1,0 +1,85 @@
+using System.Net;
+using System.Text.Unicode;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.StateMachine;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace KvStore.Api;
+
+/// <summary>Records each finished call for the Top service. It allocates only for a call that is among the slowest. Any thread.</summary>
+internal sealed class CallRecorder(StageClock stages, ApiOptions options)
+{
+    private const int AddressBytesMax = 16;
+
+    public UseBuffer Uses { get; } = new(options.Top.BufferBytes, options.Time);
+
+    public SlowestCalls Slowest { get; } = new(options.Time);
+
+    public void OnFinished(GrpcCall call, GrpcStatus status)
+    {
+        var kind = KindOf(call.Method);
+        if (kind == OpKind.None && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path))
+            return;
+        var now = options.Time.GetTimestamp();
+        Span<byte> client = stackalloc byte[AddressBytesMax];
+        client = client[..WriteClient(call, client)];
+        Span<byte> user = call.User is null ? default : stackalloc byte[TopOptions.NameBytesMax];
+        user = user[..WriteUser(call.User, user)];
+        var uses = new CallUses(Uses, now, client, user, call, status.IsOK);
+        var key = uses.AddAll(kind, call.Request);
+        if (!Slowest.Accepts(now, now - call.Arrived) || WaitsByDesign(call, status))
+            return;
+
+        var slow = stages.Divide(call.Arrived, call.Marks, now);
+        slow.EndedUnixMillis = options.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        slow.Method = call.Method.Name;
+        slow.Key = Google.Protobuf.ByteString.CopyFrom(key[..Math.Min(key.Length, TopOptions.NameBytesMax)]);
+        slow.User = System.Text.Encoding.UTF8.GetString(user);
+        slow.Client = ClientText(client);
+        slow.Code = status.Code.ToString();
+        Slowest.Add(now, now - call.Arrived, slow);
+    }
+
+    /// <summary>The bytes of the caller's IP address; empty for a Unix socket.</summary>
+    public static byte[] ClientOf(GrpcCall call)
+    {
+        Span<byte> client = stackalloc byte[AddressBytesMax];
+        return client[..WriteClient(call, client)].ToArray();
+    }
+
+    public static string ClientText(ReadOnlySpan<byte> client) => client.IsEmpty ? "" : new IPAddress(client).ToString();
+
+    /// <summary>Writes as many whole characters as fit, and returns their length.</summary>
+    public static int WriteUser(string? user, Span<byte> destination)
+    {
+        var length = 0;
+        if (user is not null)
+            Utf8.FromUtf16(user, destination, out _, out length);
+        return length;
+    }
+
+    private static int WriteClient(GrpcCall call, Span<byte> destination)
+    {
+        // The indexer is faster than the generic Get, above all in a native program.
+        if (call.Http.Features[typeof(IHttpConnectionFeature)] is not IHttpConnectionFeature { RemoteIpAddress: { } address } || !address.TryWriteBytes(destination, out var length))
+            return 0;
+        if (!address.IsIPv4MappedToIPv6)
+            return length;
+        destination[^sizeof(uint)..].CopyTo(destination);
+        return sizeof(uint);
+    }
+
+    private static OpKind KindOf(RpcMethod method) => method.Path switch
+    {
+        "/etcdserverpb.KV/Range" or "/etcdserverpb.KV/RangeStream" => OpKind.Range,
+        "/etcdserverpb.KV/Put" => OpKind.Put,
+        "/etcdserverpb.KV/DeleteRange" => OpKind.DeleteRange,
+        "/etcdserverpb.KV/Txn" => OpKind.Txn,
+        _ => OpKind.None,
+    };
+
+    /// <summary>Such calls would hide those that are slow: they wait for clients, or are delayed because they exceed a limit.</summary>
+    private static bool WaitsByDesign(GrpcCall call, GrpcStatus status) =>
+        call.Method.Shape != RpcShape.Unary || call.Method.Name is "Lock" or "Campaign" || status.Code == StatusCode.ResourceExhausted;
+}

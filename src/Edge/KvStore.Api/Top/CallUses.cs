@@ -1,0 +1,78 @@
+using KvStore.Grpc.Server;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>Adds the reads and writes of one call to the buffer. The request may be malformed, because refused calls count too.</summary>
+internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> client, ReadOnlySpan<byte> user, GrpcCall call, bool isOk)
+{
+    /// <summary>Limits the recursion in a request that was refused for its depth. Deeper operations are not counted.</summary>
+    private const int NestingMax = 32;
+
+    private readonly ReadOnlySpan<byte> _client = client;
+    private readonly ReadOnlySpan<byte> _user = user;
+    private ReadOnlySpan<byte> _firstKey;
+    private uint _failedBranches;
+    private long _answerBytes;
+    private bool _hasAdded;
+
+    /// <summary>Returns the first key; empty if there is none.</summary>
+    public ReadOnlySpan<byte> AddAll(OpKind kind, ReadOnlySpan<byte> request)
+    {
+        (_failedBranches, _answerBytes) = (call.FailedBranches, call.AnswerBytes);
+        AddOperation(kind, request, nesting: 0);
+        if (!_hasAdded)
+            Add(UseKinds.None, default, 0);
+        return _firstKey;
+    }
+
+    private void AddOperation(OpKind kind, ReadOnlySpan<byte> request, int nesting)
+    {
+        if (kind == OpKind.Range && RangeFields.TryRead(request, out var range))
+            AddRead(range.Key);
+        else if (kind == OpKind.Put && PutFields.TryRead(request, out var put))
+            Add(UseKinds.Write, put.Key, put.Key.Length + put.Value.Length);
+        else if (kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(request, out var delete))
+            Add(UseKinds.Write, delete.Key, 0);
+        else if (kind == OpKind.Txn && nesting < NestingMax && TxnFields.TryRead(request, out var txn))
+            AddTxn(txn, nesting);
+    }
+
+    private void AddTxn(TxnFields txn, int nesting)
+    {
+        var branch = (_failedBranches & 1) == 0 ? txn.Success : txn.Failure;
+        _failedBranches >>= 1;
+        // A failed call counts once, at its first key.
+        while ((isOk || !_hasAdded) && branch.MoveNext())
+        {
+            if (OpFields.TryRead(branch.Current, out var op))
+                AddOperation(op.Kind, op.Request, nesting + 1);
+        }
+
+        // Otherwise a loop of failing compare-and-swaps would have no prefix.
+        var compares = txn.Compares;
+        if (nesting == 0 && !_hasAdded && compares.MoveNext() && CompareFields.TryRead(compares.Current, out var compare))
+            AddRead(compare.Key);
+    }
+
+    private void AddRead(ReadOnlySpan<byte> key)
+    {
+        Add(UseKinds.Read, key, _answerBytes);
+        _answerBytes = 0;
+    }
+
+    private void Add(UseKinds kinds, ReadOnlySpan<byte> key, long bytes)
+    {
+        if (!isOk)
+            kinds = UseKinds.None;
+        if (!_hasAdded)
+        {
+            _hasAdded = true;
+            _firstKey = key;
+            if (!call.IsNested)
+                kinds |= isOk ? UseKinds.Call : UseKinds.Call | UseKinds.Error;
+        }
+
+        buffer.Add(time, kinds, bytes, _client, _user, key);
+    }
+}

@@ -1,0 +1,94 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Counts uses by name, for a bounded number of names. If there are more, it keeps at least the names with more than 1/(n+1) of the uses
+/// (the algorithm of Misra and Gries). Their counts are then too low, so the caller must count all uses a second time.
+/// </summary>
+internal sealed class NameTally(int namesMax)
+{
+    private readonly Dictionary<ReadOnlyMemory<byte>, UseCounts> _counts = new(NameComparer.Instance);
+    private bool _isSecondCount;
+
+    public bool IsTruncated { get; private set; }
+
+    public IReadOnlyDictionary<ReadOnlyMemory<byte>, UseCounts> Counts => _counts;
+
+    public void Add(ReadOnlyMemory<byte> name, UseKinds kinds, long bytes)
+    {
+        ref var counts = ref _isSecondCount || _counts.Count >= namesMax
+            ? ref CollectionsMarshal.GetValueRefOrNullRef(_counts, name)
+            : ref CollectionsMarshal.GetValueRefOrAddDefault(_counts, name, out _);
+        if (!Unsafe.IsNullRef(ref counts))
+            counts.Add(kinds, bytes);
+        else if (!_isSecondCount)
+            DropRareNames();
+    }
+
+    /// <summary>Adds a name that gets a row even without uses. Call it after the first count.</summary>
+    public void Include(ReadOnlyMemory<byte> name) => _counts.TryAdd(name, default);
+
+    /// <summary>Sets all counts to zero. From now on, only the present names are counted.</summary>
+    public void BeginSecondCount()
+    {
+        _isSecondCount = true;
+        foreach (var name in _counts.Keys)
+            CollectionsMarshal.GetValueRefOrNullRef(_counts, name) = default;
+    }
+
+    private void DropRareNames()
+    {
+        IsTruncated = true;
+        foreach (var (name, counts) in _counts)
+        {
+            if (counts.Weight == 1)
+                _counts.Remove(name);
+            else
+                CollectionsMarshal.GetValueRefOrNullRef(_counts, name).Weight--;
+        }
+    }
+}
+
+/// <summary>The figures of one name.</summary>
+internal struct UseCounts
+{
+    private long _writtenBytes;
+    private long _readBytes;
+    private int _calls;
+    private int _errors;
+    private int _writes;
+    private int _reads;
+    private int _watchers;
+
+    /// <summary>Rises with each use, and falls whenever the tally is full.</summary>
+    public int Weight { get; set; }
+
+    public void Add(UseKinds kinds, long bytes)
+    {
+        Weight++;
+        _calls += One(UseKinds.Call);
+        _errors += One(UseKinds.Error);
+        _writes += One(UseKinds.Write);
+        _reads += One(UseKinds.Read);
+        _watchers += One(UseKinds.Watcher);
+        _writtenBytes += One(UseKinds.Write) * bytes;
+        _readBytes += One(UseKinds.Read) * bytes;
+
+        int One(UseKinds kind) => (kinds & kind) == 0 ? 0 : 1;
+    }
+
+    public readonly TopRow ToRow(ReadOnlySpan<byte> name) => new()
+    {
+        Name = Google.Protobuf.ByteString.CopyFrom(name),
+        Calls = _calls,
+        Errors = _errors,
+        Writes = _writes,
+        Reads = _reads,
+        Watchers = _watchers,
+        WrittenBytes = _writtenBytes,
+        ReadBytes = _readBytes,
+    };
+}

@@ -1,0 +1,43 @@
+using System.Globalization;
+using System.Text;
+using KvStore.Mvcc;
+using KvStore.Node;
+
+namespace KvStore.Api;
+
+/// <summary>The keys and bytes of the largest prefixes, read from the index at each scrape. Any thread.</summary>
+public sealed class PrefixMetrics(IKvNode node, TopOptions options)
+{
+    /// <summary>Series in each of the two families: as many as a chart can show.</summary>
+    private const int SeriesMax = 20;
+
+    public void WriteTo(PrometheusText text)
+    {
+        var rows = options.MetricsDepth == 0 ? [] : Measure();
+        Write("kvstore_prefix_keys", static size => size.Keys);
+        Write("kvstore_prefix_bytes", static size => size.Bytes);
+
+        void Write(string family, Func<RangeSize, long> figure)
+        {
+            text.Family(family);
+            foreach (var (name, size) in rows.OrderByDescending(row => figure(row.Size)).Take(SeriesMax))
+                text.Sample(family, PrometheusText.Label("prefix", Escaped(name.Span)), figure(size));
+        }
+    }
+
+    private List<(ReadOnlyMemory<byte> Name, RangeSize Size)> Measure()
+    {
+        using var view = node.OpenView();
+        var stored = new StoredPrefixes(view, new PrefixRule([], Encoding.UTF8.GetBytes(options.MetricsDelimiter), options.MetricsDepth));
+        return [.. stored.Names(options.RowsMax, out _).Select(name => (name, stored.SizeOf(name.Span, out _)))];
+    }
+
+    /// <summary>A label must be valid UTF-8, and different names need different labels.</summary>
+    private static string Escaped(ReadOnlySpan<byte> name)
+    {
+        var label = new StringBuilder();
+        foreach (var each in name)
+            _ = (char)each is >= ' ' and <= '~' and not '%' ? label.Append((char)each) : label.Append(CultureInfo.InvariantCulture, $"%{each:X2}");
+        return label.ToString();
+    }
+}

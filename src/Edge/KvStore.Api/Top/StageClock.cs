@@ -1,0 +1,85 @@
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Divides the time of a call into stages. It reads the clock once for each batch, each sync and each reply. Any thread.
+/// </summary>
+public sealed class StageClock(TimeProvider time)
+{
+    /// <summary>A call that outlasts more syncs than this did not wait for the disk.</summary>
+    private const int SyncsMax = 64;
+
+    private readonly Lock _lock = new();
+    private readonly (long Began, long Ended)[] _syncs = new (long, long)[SyncsMax];
+    private int _nextSync;
+    private long _batchBegan;
+    private bool _batchHasEntries;
+
+    /// <summary>The Apply lane begins a batch, or adds entries to it.</summary>
+    public void OnApplyStarted()
+    {
+        if (!_batchHasEntries)
+            Volatile.Write(ref _batchBegan, time.GetTimestamp());
+    }
+
+    /// <summary>Only a batch with entries ends with <see cref="OnApplied"/>.</summary>
+    public void OnEntryApplied() => _batchHasEntries = true;
+
+    /// <summary>The Apply lane has sent the replies of its batch.</summary>
+    public void OnApplied()
+    {
+        _batchHasEntries = false;
+        Volatile.Write(ref _batchBegan, 0);
+    }
+
+    /// <summary>A sync of the log has just ended.</summary>
+    public void OnSynced(TimeSpan took)
+    {
+        var now = time.GetTimestamp();
+        lock (_lock)
+        {
+            _syncs[_nextSync] = (now - (long)Math.Round(took.TotalSeconds * time.TimestampFrequency), now);
+            _nextSync = (_nextSync + 1) % SyncsMax;
+        }
+    }
+
+    /// <summary>The marks of a call whose reply has just come.</summary>
+    internal CallMarks OnReplied(CallMarks earlier, long asked, bool isCommand)
+    {
+        var (now, batch) = (time.GetTimestamp(), Volatile.Read(ref _batchBegan));
+        return new CallMarks(earlier.Asked == 0 ? asked : earlier.Asked, !isCommand ? 0 : batch == 0 ? now : batch, now);
+    }
+
+    internal SlowCall Divide(long arrived, CallMarks marks, long ended)
+    {
+        ended = Math.Max(arrived, ended);
+        var asked = Math.Clamp(marks.Asked, arrived, ended);
+        var replied = Math.Clamp(marks.Replied, asked, ended);
+        var applying = marks.Applying == 0 ? replied : Math.Clamp(marks.Applying, asked, replied);
+        var synced = asked + (marks.Applying == 0 ? 0 : SyncTime(asked, applying));
+        return new SlowCall
+        {
+            ReceiveMicros = Micros(arrived, asked),
+            DiskMicros = Micros(asked, synced),
+            ConsensusMicros = Micros(synced, applying),
+            ApplyMicros = Micros(applying, replied),
+            AnswerMicros = Micros(replied, ended),
+        };
+    }
+
+    private long SyncTime(long from, long to)
+    {
+        long sum = 0;
+        lock (_lock)
+        {
+            foreach (var (began, ended) in _syncs)
+                sum += Math.Max(0, Math.Min(ended, to) - Math.Max(began, from));
+        }
+
+        return Math.Min(sum, to - from);
+    }
+
+    private long Micros(long from, long to) => time.GetElapsedTime(from, to).Ticks / TimeSpan.TicksPerMicrosecond;
+}

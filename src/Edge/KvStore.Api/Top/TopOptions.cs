@@ -1,0 +1,29 @@
+namespace KvStore.Api;
+
+/// <summary>Settings and limits of the Top service and of the metrics of prefixes (docs/TOP.md).</summary>
+public sealed record TopOptions
+{
+    /// <summary>Keys and names of users are cut to this length, which one byte can hold.</summary>
+    public const int NameBytesMax = byte.MaxValue;
+
+    /// <summary>Real delimiters have one or two characters.</summary>
+    public const int DelimiterBytesMax = 16;
+
+    /// <summary>Real keys have fewer than ten parts.</summary>
+    public const int DepthMax = 32;
+
+    /// <summary>Longer times are for metrics.</summary>
+    public const int WindowSecondsMax = 300;
+
+    /// <summary>--top-buffer-bytes: memory for the latest calls. The default holds two seconds of a fully loaded small machine. 0: off.</summary>
+    public int BufferBytes { get; init; } = 8 << 20;
+
+    /// <summary>Names that a report looks up in the index, and names of each kind that it counts. Keeps a report to tens of milliseconds.</summary>
+    public int RowsMax { get; init; } = 16_000;
+
+    /// <summary>--metrics-prefix-depth. 0: the metrics name no prefixes.</summary>
+    public int MetricsDepth { get; init; }
+
+    /// <summary>--metrics-prefix-delimiter.</summary>
+    public string MetricsDelimiter { get; init; } = "/";
+}

@@ -1,0 +1,77 @@
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// The Top service, which etcd does not have (ADR 0034). It needs the root role, because it names keys and users. It does not need a
+/// leader, because operators use it when the cluster is in trouble.
+/// </summary>
+internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? recorder, ResponseHeaders headers, ApiOptions options) : Top.TopBase, IDisposable
+{
+    public const string Path = "/kvstore.top.Top/Report";
+
+    /// <summary>Reports are made one after another, which limits their memory and their share of the processors.</summary>
+    private readonly SemaphoreSlim _turn = new(1);
+    private readonly WatchLaneSender _watchLane = new(node, options);
+
+    public override async Task<TopResponse> Report(TopRequest request, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        if (ProblemOf(request) is { } problem)
+            throw new RpcException(new Status(StatusCode.InvalidArgument, "kvstore: " + problem));
+        if (!await _turn.WaitAsync(options.RequestTimeout, context.CancellationToken).ConfigureAwait(false))
+            throw Protocol.EtcdErrors.TooManyRequests.ToException();
+        try
+        {
+            // Answers that clients do not read must not pile up.
+            if (!await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
+                throw Protocol.EtcdErrors.TooManyRequests.ToException();
+            var watchers = new TaskCompletionSource<ListedWatcher[]>(TaskCreationOptions.RunContinuationsAsynchronously);
+            await _watchLane.PostAsync(WatchMessage.ListWatchers(watchers.SetResult), context.CancellationToken).ConfigureAwait(false);
+            return Count(request, await watchers.Task.WaitAsync(context.CancellationToken).ConfigureAwait(false));
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    public void Dispose() => _turn.Dispose();
+
+    private static string? ProblemOf(TopRequest request) => request switch
+    {
+        { Prefix.Length: >= TopOptions.NameBytesMax } => $"the prefix must have fewer than {TopOptions.NameBytesMax} bytes",
+        { Delimiter.Length: 0 or > TopOptions.DelimiterBytesMax } => $"the delimiter must have 1 to {TopOptions.DelimiterBytesMax} bytes",
+        { Depth: < 1 or > TopOptions.DepthMax } => $"the depth must be 1 to {TopOptions.DepthMax}",
+        { WindowSeconds: < 1 or > TopOptions.WindowSecondsMax } => $"the window must be 1 to {TopOptions.WindowSecondsMax} seconds",
+        _ => null,
+    };
+
+    private TopResponse Count(TopRequest request, ListedWatcher[] watchers)
+    {
+        var rule = new PrefixRule(request.Prefix.ToByteArray(), request.Delimiter.ToByteArray(), request.Depth);
+        var now = options.Time.GetTimestamp();
+        var from = now - (request.WindowSeconds * options.Time.TimestampFrequency);
+        var slowest = recorder?.Slowest.Since(from, request.Prefix.Memory) ?? [];
+        var blocks = recorder?.Uses.BeginRead(ref from) ?? [];
+        try
+        {
+            using var view = node.OpenView();
+            var response = new TopCount(rule, options.Top.RowsMax).Run(view, watchers, blocks, from, now);
+            response.Header = headers.Message(view.Current);
+            response.Counting = recorder is not null;
+            response.WindowMicros = recorder is null ? 0 : Math.Max(1, (long)options.Time.GetElapsedTime(from, now).TotalMicroseconds);
+            response.Slowest.AddRange(slowest);
+            response.Members.AddRange(node.Status.Members.Select(static member => member.ToMessage()));
+            return response;
+        }
+        finally
+        {
+            recorder?.Uses.EndRead();
+        }
+    }
+}

@@ -1,0 +1,52 @@
+using KvStore.Primitives;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Api.Tests;
+
+public sealed class SlowCallTests
+{
+    private readonly ManualTime _time = new();
+
+    [Theory]
+    [InlineData(true, 20, 300, 4000)]
+    [InlineData(false, 0, 4320, 0)]
+    public void Stages_OfACommandAndOfARead_AddUpToTheCall(bool isCommand, long disk, long consensus, long apply)
+    {
+        var clock = new StageClock(_time);
+        clock.OnApplyStarted();
+        clock.OnEntryApplied();
+        clock.OnApplied();
+        // No entry follows this start.
+        clock.OnApplyStarted();
+        var (arrived, asked) = (After(500), After(1));
+        After(20);
+        // The sync began before the call.
+        clock.OnSynced(TimeSpan.FromMicroseconds(100));
+        After(300);
+        clock.OnApplyStarted();
+        After(4000);
+        clock.OnEntryApplied();
+        clock.OnApplyStarted();
+        var marks = clock.OnReplied(default, asked, isCommand);
+
+        clock.Divide(arrived, marks, After(50_000)).Should()
+            .Be(new SlowCall { ReceiveMicros = 1, DiskMicros = disk, ConsensusMicros = consensus, ApplyMicros = apply, AnswerMicros = 50_000 });
+    }
+
+    [Fact]
+    public void Slowest_OfRandomCalls_AreThoseOfAFullList()
+    {
+        var (slowest, random) = (new SlowestCalls(_time), new Prng(3));
+        var all = Enumerable.Range(0, 5000).Select(_ => (Ended: After(1000), Took: (long)random.Below(1_000_000))).ToList();
+        foreach (var (ended, took) in all.Where(call => slowest.Accepts(call.Ended, call.Took)))
+            slowest.Add(ended, took, new SlowCall { AnswerMicros = took });
+
+        slowest.Since(all[3000].Ended, default).Select(call => call.AnswerMicros).Should().Equal(all.Skip(3000).Select(call => call.Took).OrderDescending().Take(10));
+    }
+
+    private long After(int micros)
+    {
+        _time.Advance(TimeSpan.FromMicroseconds(micros));
+        return _time.GetTimestamp();
+    }
+}
