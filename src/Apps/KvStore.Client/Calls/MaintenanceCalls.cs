@@ -1,4 +1,5 @@
 using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Tops;
 
 namespace KvStore.Client;
 
@@ -44,6 +45,10 @@ public sealed class MaintenanceCalls : IMaintenanceCalls
 
     /// <inheritdoc />
     public Task<string> MetricsAsync(CancellationToken cancellationToken = default) => _sender.GetTextAsync("/metrics", cancellationToken);
+
+    /// <summary>Reports what one member stores and does, by prefix, user and client. Needs the root role. etcd answers "unimplemented".</summary>
+    public Task<TopResponse> TopAsync(TopRequest request, CancellationToken cancellationToken = default) =>
+        _sender.ReadAsync("/kvstore.top.Top/Report", request, TopResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
     public IAsyncEnumerable<SnapshotResponse> SnapshotAsync(CancellationToken cancellationToken = default) =>

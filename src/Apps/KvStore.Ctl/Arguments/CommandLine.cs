@@ -53,7 +53,8 @@ internal static class CommandLine
     public static Command? FindChild(Command command, string word)
     {
         var found = command.Subcommands.FirstOrDefault(child => child.Name == word);
-        if (found is null && command.Subcommands.Where(child => word.Length > 0 && child.Name.StartsWith(word, StringComparison.Ordinal)).Take(2).ToList() is [var only])
+        // `top` cannot be shortened, so that `t` means `txn` as in etcdctl.
+        if (found is null && command.Subcommands.Where(child => word.Length > 0 && child != TopCommand.Definition && child.Name.StartsWith(word, StringComparison.Ordinal)).Take(2).ToList() is [var only])
             found = only;
         (found as CtlCommand)?.Complete();
         return found;

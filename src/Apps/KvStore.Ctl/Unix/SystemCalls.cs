@@ -39,6 +39,15 @@ internal static class SystemCalls
 
     public static bool IsTerminal(int descriptor) => IsATty(descriptor) == 1;
 
+    /// <summary>Zeros if the size is not known.</summary>
+    public static (int Width, int Height) TerminalSize(int descriptor)
+    {
+        const nuint getWindowSize = 0x5413; // TIOCGWINSZ
+        var size = new ushort[4];
+        _ = ControlDevice(descriptor, getWindowSize, ref size[0]);
+        return (size[1], size[0]);
+    }
+
     /// <summary>
     /// Whether the caller gave this descriptor to the program. If not, the runtime may use its number for a file of its own, which must not be written to. The
     /// runtime's files have the close-on-exec flag; a descriptor from the caller cannot have it.
@@ -86,6 +95,9 @@ internal static class SystemCalls
 
     [DllImport("libc", EntryPoint = "isatty")]
     private static extern int IsATty(int descriptor);
+
+    [DllImport("libc", EntryPoint = "ioctl")]
+    private static extern int ControlDevice(int descriptor, nuint request, ref ushort result);
 
     [DllImport("libc", EntryPoint = "fcntl")]
     private static extern int Control(int descriptor, int command);

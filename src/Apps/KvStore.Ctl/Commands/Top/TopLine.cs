@@ -1,0 +1,62 @@
+using Google.Protobuf;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Ctl;
+
+/// <summary>A prefix, user or client, summed over the members.</summary>
+/// <param name="newest">Its row from the member with the highest revision. Sizes are not summed, because every member has all keys.</param>
+internal sealed class TopLine(TopRow newest)
+{
+    public ByteString Name => newest.Name;
+
+    public bool IsKey => newest.IsKey;
+
+    public long Keys => newest.Keys;
+
+    public long Bytes => newest.Bytes;
+
+    /// <summary>The change in a second; null if the earlier size is not known.</summary>
+    public (double Keys, double Bytes)? Growth { get; set; }
+
+    public long Watchers { get; private set; }
+
+    public TopFigure Calls { get; private set; }
+
+    public TopFigure Errors { get; private set; }
+
+    public TopFigure Writes { get; private set; }
+
+    public TopFigure Reads { get; private set; }
+
+    public TopFigure WrittenBytes { get; private set; }
+
+    public TopFigure ReadBytes { get; private set; }
+
+    /// <summary>Adds a member's row. Each member has its own window, so rates are summed separately from counts.</summary>
+    public void Add(TopRow row, long windowMicros)
+    {
+        Watchers += row.Watchers;
+        Calls = Sum(Calls, row.Calls);
+        Errors = Sum(Errors, row.Errors);
+        Writes = Sum(Writes, row.Writes);
+        Reads = Sum(Reads, row.Reads);
+        WrittenBytes = Sum(WrittenBytes, row.WrittenBytes);
+        ReadBytes = Sum(ReadBytes, row.ReadBytes);
+
+        TopFigure Sum(TopFigure figure, long count) => new(figure.Count + count, figure.PerSecond + (count * 1e6 / Math.Max(1, windowMicros)));
+    }
+
+    /// <summary>The figure for one of <see cref="TopQuery.Sorts"/>.</summary>
+    public double Rank(string sort) => sort switch
+    {
+        "writes" => Writes.PerSecond,
+        "reads" => Reads.PerSecond,
+        "keys" => Keys,
+        "bytes" => Bytes,
+        "growth" => Growth?.Bytes ?? 0,
+        "watchers" => Watchers,
+        _ => Math.Max(Calls.PerSecond, Writes.PerSecond + Reads.PerSecond + Errors.PerSecond),
+    };
+}
+
+internal readonly record struct TopFigure(long Count, double PerSecond);

@@ -1,0 +1,43 @@
+using Google.Protobuf;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Ctl;
+
+/// <summary>What `top` shows. The limits are those of top.proto.</summary>
+internal sealed record TopQuery
+{
+    public const int DepthMax = 32;
+
+    public static readonly string[] Sorts = ["busy", "writes", "reads", "keys", "bytes", "growth", "watchers"];
+
+    public ByteString Prefix { get; init; } = ByteString.Empty;
+
+    public ByteString Delimiter { get; init; } = ByteString.CopyFromUtf8("/");
+
+    public int Depth { get; init; } = 1;
+
+    public int WindowSeconds { get; init; } = 10;
+
+    /// <summary>Maximum number of rows in each table. 0: all.</summary>
+    public int Rows { get; init; } = 20;
+
+    /// <summary>One of <see cref="Sorts"/>.</summary>
+    public string Sort { get; init; } = "busy";
+
+    /// <exception cref="CtlException">A value is invalid.</exception>
+    public TopRequest ToRequest()
+    {
+        var problem = this switch
+        {
+            { Prefix.Length: > 254 } => "the prefix must have fewer than 255 bytes",
+            { Delimiter.Length: 0 or > 16 } => "--delimiter must have 1 to 16 bytes",
+            { Depth: < 1 or > DepthMax } => $"--depth must be 1 to {DepthMax}",
+            { WindowSeconds: < 1 or > 300 } => "--window must be 1s to 5m",
+            { Rows: < 0 } => "--rows must not be negative",
+            _ => Sorts.Contains(Sort) ? null : $"--sort must be one of {string.Join(", ", Sorts)}",
+        };
+        return problem is null
+            ? new TopRequest { Prefix = Prefix, Delimiter = Delimiter, Depth = Depth, WindowSeconds = WindowSeconds }
+            : throw new CtlException(ExitCode.BadArguments, problem);
+    }
+}

@@ -1,0 +1,116 @@
+using Google.Protobuf;
+using KvStore.Protocol.Tops;
+
+namespace KvStore.Ctl;
+
+/// <summary>The answers of all members, summed, sorted and cut to the rows that the query asks for.</summary>
+internal sealed class TopReport
+{
+    private readonly List<TopResponse> _answers;
+    private readonly Dictionary<ByteString, TopLine> _prefixes;
+    private readonly TimeSpan _measured;
+
+    /// <param name="query">What was asked.</param>
+    /// <param name="time">The time of day.</param>
+    /// <param name="members">At least one has an answer.</param>
+    /// <param name="previous">An earlier report, from which growth is measured if it has the same kind of rows.</param>
+    public TopReport(TopQuery query, DateTimeOffset time, IReadOnlyList<TopMember> members, TopReport? previous)
+    {
+        (Query, Time, Members) = (query, time, members);
+        var answered = members.Where(static member => member.Answer is not null).OrderByDescending(static member => member.Answer!.Header.Revision).ToList();
+        _answers = answered.ConvertAll(static member => member.Answer!);
+        _measured = answered[0].Answered;
+        _prefixes = Sum(static answer => answer.Prefixes);
+        Total = Sum(static answer => [answer.Total]).Values.Single();
+        if (previous is { Query: var old } && (old.Prefix, old.Delimiter, old.Depth) == (query.Prefix, query.Delimiter, query.Depth) && previous._measured < _measured)
+            MeasureGrowth(previous);
+        Prefixes = Sorted(_prefixes);
+        Users = Sorted(Sum(static answer => answer.Users));
+        Clients = Sorted(Sum(static answer => answer.Clients));
+        // A member reports ten calls, so only the first ten of all members are certain.
+        Slowest = [.. answered.SelectMany(static member => member.Answer!.Slowest.Select(call => new TopCall(member.Name, call)))
+            .OrderByDescending(static call => call.Micros).Take(Math.Min(10, RowsMax))];
+    }
+
+    public TopQuery Query { get; }
+
+    public DateTimeOffset Time { get; }
+
+    public IReadOnlyList<TopMember> Members { get; }
+
+    public long Revision => _answers[0].Header.Revision;
+
+    public bool IsTruncated => _answers.Exists(static answer => answer.Truncated);
+
+    public TopLine Total { get; }
+
+    public IReadOnlyList<TopLine> Prefixes { get; }
+
+    public IReadOnlyList<TopLine> Users { get; }
+
+    public IReadOnlyList<TopLine> Clients { get; }
+
+    public IReadOnlyList<TopCall> Slowest { get; }
+
+    private int RowsMax => Query.Rows == 0 ? int.MaxValue : Query.Rows;
+
+    private Dictionary<ByteString, TopLine> Sum(Func<TopResponse, IEnumerable<TopRow>> table)
+    {
+        var lines = new Dictionary<ByteString, TopLine>();
+        foreach (var answer in _answers)
+        {
+            foreach (var row in table(answer))
+            {
+                if (!lines.TryGetValue(row.Name, out var line))
+                    lines[row.Name] = line = new TopLine(row);
+                line.Add(row, answer.WindowMicros);
+            }
+        }
+
+        return lines;
+    }
+
+    private void MeasureGrowth(TopReport previous)
+    {
+        var seconds = (_measured - previous._measured).TotalSeconds;
+        var absent = previous.IsTruncated ? null : new TopLine(new TopRow());
+        Measure(Total, previous.Total);
+        foreach (var (name, line) in _prefixes)
+            Measure(line, previous._prefixes.GetValueOrDefault(name) ?? absent);
+
+        void Measure(TopLine now, TopLine? before) => now.Growth = before is null ? null : ((now.Keys - before.Keys) / seconds, (now.Bytes - before.Bytes) / seconds);
+    }
+
+    private List<TopLine> Sorted(Dictionary<ByteString, TopLine> lines) =>
+    [
+        .. lines.Values.OrderByDescending(line => line.Rank(Query.Sort)).ThenByDescending(static line => line.Rank("busy"))
+            .ThenByDescending(static line => line.Rank("bytes")).ThenBy(static line => GoText.OfBytes(line.Name), StringComparer.Ordinal).Take(RowsMax),
+    ];
+}
+
+/// <summary>A member with its answer, or with the reason why it gave none.</summary>
+internal sealed record TopMember(string Endpoint)
+{
+    public ulong Id { get; init; }
+
+    public string Name { get; init; } = "";
+
+    public TopResponse? Answer { get; init; }
+
+    /// <summary>When the answer came, on a monotonic clock.</summary>
+    public TimeSpan Answered { get; init; }
+
+    public Exception? Failure { get; init; }
+
+    public double WindowSeconds => (Answer?.WindowMicros ?? 0) / 1e6;
+}
+
+/// <summary>A slow call, with the name of the member that took it.</summary>
+internal sealed record TopCall(string Member, SlowCall Call)
+{
+    public static readonly string[] StageNames = ["receive", "disk", "consensus", "apply", "answer"];
+
+    public long[] StageMicros => [Call.ReceiveMicros, Call.DiskMicros, Call.ConsensusMicros, Call.ApplyMicros, Call.AnswerMicros];
+
+    public long Micros => StageMicros.Sum();
+}

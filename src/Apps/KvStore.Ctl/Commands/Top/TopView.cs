@@ -1,0 +1,67 @@
+using KvStore.Grpc;
+
+namespace KvStore.Ctl;
+
+/// <summary>The live view of `top`. It reacts to keys also while a member is slow to answer, and outlasts an outage of the cluster.</summary>
+internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport first, TimeSpan interval)
+{
+    private TopReport _report = first;
+    private string _problem = "";
+
+    public async Task RunAsync()
+    {
+        using var screen = new FullScreen(call.Environment);
+        var (query, pause) = (_report.Query, interval);
+        var key = screen.NextKeyAsync(call.Stopping);
+        while (true)
+        {
+            using var outdated = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
+            var (asked, reading) = (query, ReadAsync(query, pause, outdated.Token));
+            Draw(screen, query);
+            while (query == asked && await Task.WhenAny(key, reading).ConfigureAwait(false) == key)
+            {
+                query = After(await key.ConfigureAwait(false), asked);
+                key = screen.NextKeyAsync(call.Stopping);
+                Draw(screen, asked);
+            }
+
+            await outdated.CancelAsync().ConfigureAwait(false);
+            await reading.ConfigureAwait(false);
+            call.Stopping.ThrowIfCancellationRequested();
+            if (query is null)
+                return;
+            pause = query == asked ? interval : TimeSpan.Zero;
+        }
+    }
+
+    /// <summary>The query after a key; null to quit.</summary>
+    private static TopQuery? After(char key, TopQuery query) => key switch
+    {
+        'q' or 'Q' => null,
+        's' => query with { Sort = TopQuery.Sorts[(Array.IndexOf(TopQuery.Sorts, query.Sort) + 1) % TopQuery.Sorts.Length] },
+        '+' => query with { Depth = Math.Min(query.Depth + 1, TopQuery.DepthMax) },
+        '-' => query with { Depth = Math.Max(query.Depth - 1, 1) },
+        _ => query,
+    };
+
+    private async Task ReadAsync(TopQuery query, TimeSpan pause, CancellationToken outdated)
+    {
+        try
+        {
+            await Task.Delay(pause, call.Environment.Time, outdated).ConfigureAwait(false);
+            (_report, _problem) = (await gatherer.GatherAsync(query, outdated).ConfigureAwait(false), "");
+        }
+        catch (Exception failed) when (failed is GrpcException or CtlException or OperationCanceledException)
+        {
+            if (!outdated.IsCancellationRequested)
+                _problem = "These figures are old: " + TopText.Escaped(failed.Message);
+        }
+    }
+
+    private void Draw(FullScreen screen, TopQuery query)
+    {
+        var (width, height) = FullScreen.Size;
+        var status = _problem.Length > 0 ? _problem : $"q: quit   s: sort ({query.Sort})   + -: depth ({query.Depth})";
+        screen.Draw([status, .. TopText.Lines(_report, width, height - 1)]);
+    }
+}

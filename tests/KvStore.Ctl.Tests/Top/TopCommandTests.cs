@@ -1,0 +1,140 @@
+using System.Text.Json.Nodes;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+public sealed class TopCommandTests(OneMember member)
+{
+    private static readonly string[] Patient = ["--command-timeout=1m", "--dial-timeout=1m"];
+
+    /// <summary>The calls are serializable reads, which no election can disturb.</summary>
+    [Fact]
+    public async Task Cluster_GivenOneEndpoint_IsSummed_AndAMemberThatIsDownIsNamed()
+    {
+        using var folder = new TestFolder();
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        using ServerProcess first = members[0], second = members[1];
+        first.Start();
+        second.Start();
+        foreach (var each in members)
+        {
+            await each.UntilReadyAsync();
+            await RunAsync(each.Endpoint, "get", "/a/k", "--consistency=s");
+        }
+
+        string[] top = ["top", "/a", "-w", "json", "--window=5m", "--interval=0"];
+        JsonNode? report = null;
+        // The first member may not have applied the second one's URL yet.
+        await UntilAsync(async () => (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2);
+        ((int)report!["prefixes"]![0]!["reads"]!).Should().Be(2);
+
+        await second.KillAsync();
+        var run = new CtlRun();
+        // The short time limit may also end the call to the member that is up.
+        await UntilAsync(async () => await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1 && run.Output.Length > 0);
+        report = JsonNode.Parse(run.Output)!;
+        ((int)report["total"]!["reads"]!).Should().Be(1);
+        report["members"]!.AsArray().Select(each => $"{each!["error"]}".Length > 0).Should().Equal(false, true);
+        run.Errors.Should().Be("Error: the figures are incomplete: no report from m2\n");
+    }
+
+    [Fact]
+    public async Task Put_OnARealMember_IsInTheTableTheStagesAndTheMetrics()
+    {
+        using var folder = new TestFolder();
+        using var server = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--metrics-prefix-depth=1", "--metrics-prefix-delimiter=:");
+        server.Start();
+        await server.UntilReadyAsync();
+        await RunAsync(server.Endpoint, "put", "a:k", "value");
+
+        (await RunAsync(server.Endpoint, "top", "--delimiter=:", "--window=5m", "--interval=100ms")).Should().MatchRegex(@"\na: +1 +8 B +0 B ").And.Contain("\nPut a:k ").And.NotContain("\e");
+        var stages = JsonNode.Parse(await RunAsync(server.Endpoint, "top", "a", "--window=5m", "--interval=0", "-w", "json"))!["slowest"]![0]!["stages_ms"]!.AsObject();
+        // A sync may take no time on a file system in memory.
+        stages.Where(stage => (double)stage.Value! > 0).Select(stage => stage.Key).Should().Contain(["receive", "consensus", "apply", "answer"]);
+        using var http = new HttpClient();
+        (await http.GetStringAsync(new Uri($"http://{server.Endpoint}/metrics"))).Should().Contain("\nkvstore_prefix_bytes{prefix=\"a:\"} 8\n");
+        await RunAsync(member.Endpoint, "put", "top/secret", "value");
+        (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"))).Should().NotContain("kvstore_prefix_bytes{");
+    }
+
+    [Fact]
+    public async Task Etcd_IsSaidToLackTop()
+    {
+        using var folder = new TestFolder();
+        using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("data"));
+        etcd.Start();
+        await etcd.UntilReadyAsync();
+        var run = new CtlRun();
+
+        (await run.RunAsync(["--endpoints", etcd.Endpoint, .. Patient, "top"])).Should().Be(4);
+
+        run.Errors.Should().Be("Error: the server does not support top: it is etcd, a gRPC proxy or an older KvStore\n");
+    }
+
+    [Theory]
+    [InlineData("q", 0)]
+    [InlineData("\u0003", 130)]
+    public async Task LiveView_AfterKeysAndAResize_RestoresTheTerminal(string key, int code)
+    {
+        using var folder = new TestFolder();
+        await File.WriteAllTextAsync(folder.Combine("steps"), $"""
+            trap : INT
+            stty cols 50 rows 20
+            tty >tty
+            before=$(stty -g)
+            TERM=xterm env --default-signal {Checkout.Ctl} --endpoints {member.Endpoint} {string.Join(' ', Patient)} top --interval=1h
+            code=$?
+            [ "$(stty -g)" = "$before" ] && echo "unchanged after $code"
+            """);
+        using var terminal = ChildProcess.Start("script", ["-qefc", "exec bash steps", "/dev/null"], folder: folder.Path);
+        await UntilShownAsync("PREFIX");
+        terminal.Output.Should().NotContain("OUT/s");
+        await ChildProcess.RunAsync("sh", ["-c", $"stty -F $(cat {folder.Combine("tty")}) cols 150"]);
+        await UntilShownAsync("OUT/s");
+        await TypeAsync("s+");
+        await UntilShownAsync("sort (writes)   + -: depth (2)");
+        await TypeAsync(key);
+        await terminal.WaitForExitAsync(TimeSpan.FromMinutes(1));
+        terminal.Output.Should().ContainAll("\e[?25h\e[?1049l", $"unchanged after {code}");
+
+        Task UntilShownAsync(string text) => UntilAsync(() => Task.FromResult(terminal.Output.Contains(text, StringComparison.Ordinal)));
+
+        async Task TypeAsync(string keys)
+        {
+            await terminal.Input.WriteAsync(keys);
+            await terminal.Input.FlushAsync();
+        }
+    }
+
+    [Theory]
+    [InlineData("--depth", "4294967297")]
+    [InlineData("--delimiter", "")]
+    [InlineData("--window", "6m")]
+    [InlineData("--interval", "-1s")]
+    [InlineData("--rows", "-1")]
+    [InlineData("--sort", "name")]
+    public async Task Flag_OutsideItsLimits_IsNamed(string flag, string value)
+    {
+        var run = new CtlRun();
+        (await run.RunAsync("--endpoints", member.Endpoint, "top", flag, value)).Should().Be(128);
+        run.Errors.Should().StartWith($"Error: {flag} must ");
+    }
+
+    [Fact]
+    public void LetterT_MeansTxn_AsInEtcdctl() => CommandLine.FindChild(CommandTree.Root, "t")!.Name.Should().Be("txn");
+
+    private static async Task<string> RunAsync(string endpoint, params string[] words)
+    {
+        var run = new CtlRun();
+        (await run.RunAsync(["--endpoints", endpoint, .. Patient, .. words])).Should().Be(0, run.Errors);
+        return run.Output;
+    }
+
+    private static async Task UntilAsync(Func<Task<bool>> holds)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        while (!await holds())
+            await poll.WaitForNextTickAsync(limit.Token);
+    }
+}
