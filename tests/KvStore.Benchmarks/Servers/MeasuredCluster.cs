@@ -25,12 +25,12 @@ internal sealed class MeasuredCluster : IDisposable
     private readonly TestFolder _folder = new();
     private readonly ServerProcess[] _members;
 
-    private MeasuredCluster(string program, int members, long? memoryBytes)
+    private MeasuredCluster(string program, int members, long? memoryBytes, string[] flags)
     {
         IsEtcd = Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
         _members = members == 1
-            ? [ServerProcess.OneMember(program, _folder.Combine("data"), Flags)]
-            : ServerProcess.Cluster(program, _folder.Path, members, "http", _ => Flags);
+            ? [ServerProcess.OneMember(program, _folder.Combine("data"), flags)]
+            : ServerProcess.Cluster(program, _folder.Path, members, "http", _ => flags);
         if (memoryBytes is { } bytes)
         {
             _members = [.. _members.Select(member => new ServerProcess(program, member.Name, member.ClientPort, member.PeerPort,
@@ -48,9 +48,9 @@ internal sealed class MeasuredCluster : IDisposable
 
     public string Folder => _folder.Path;
 
-    public static async Task<MeasuredCluster> StartAsync(string program, int members, long? memoryBytes = null)
+    public static async Task<MeasuredCluster> StartAsync(string program, int members, long? memoryBytes = null, string[]? further = null)
     {
-        var cluster = new MeasuredCluster(program, members, memoryBytes);
+        var cluster = new MeasuredCluster(program, members, memoryBytes, [.. Flags, .. further ?? []]);
         try
         {
             foreach (var member in cluster._members)
