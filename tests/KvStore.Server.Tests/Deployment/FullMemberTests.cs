@@ -40,6 +40,7 @@ public sealed class FullMemberTests
         await AskAsync(http, member, "/v3/maintenance/alarm", $$"""{"action":"DEACTIVATE","alarm":"NOSPACE","memberID":"{{Self(status)}}"}""");
         var freed = await MetricsPage.ReadAsync(http, member);
         freed["etcd_mvcc_db_total_size_in_bytes"].Should().BeInRange(1, 0.06 * Quota);
+        await member.UntilLoggedAsync("finished defragmenting directory");
         Line(member, "defragmenting").GetProperty("msg").GetString().Should().Be("finished defragmenting directory");
         (await AskAsync(http, member, "/v3/kv/put", Put)).Should().Contain("revision");
 
