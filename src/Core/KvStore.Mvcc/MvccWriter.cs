@@ -46,6 +46,9 @@ public sealed class MvccWriter : MvccReader
     /// <summary>The store batch of the current apply batch. The state machine adds its own records to it before <see cref="Commit"/>.</summary>
     public StoreBatch Batch { get; } = new();
 
+    /// <summary>The changes of keys since the last commit. Valid until the next change.</summary>
+    public ReadOnlySpan<KeyEvent> BatchEvents => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_events);
+
     /// <summary>The size of all stored key-value pairs in bytes, including old versions that the sweep has not removed yet. Differs between members.</summary>
     public long RetainedBytes => _state.RetainedBytes;
 

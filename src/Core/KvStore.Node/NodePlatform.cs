@@ -22,6 +22,9 @@ public sealed record NodePlatform
     /// <summary>Called with the stored facts at the start, and then by the Apply lane after each entry or snapshot that may have changed them.</summary>
     public Action<ClusterFacts>? OnClusterFacts { get; init; }
 
+    /// <summary>Called by the Apply lane for each entry, in the order of the log and before the entry's reply. Must not block or throw.</summary>
+    public Action<AppliedEntry>? OnApplied { get; init; }
+
     /// <summary>The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time.</summary>
     public required Func<Instant> Now { get; init; }
 

@@ -80,6 +80,12 @@ public sealed class Applier
     /// <summary>The kind of the last applied entry; none if it was skipped or was not a command.</summary>
     public CommandKind LastCommand { get; private set; }
 
+    /// <summary>Whether the last transaction that ran, and each nested one, succeeded; depth first. Valid until the next entry.</summary>
+    public ReadOnlySpan<bool> LastBranches => _txns.LastBranches;
+
+    /// <summary>The changes of keys in the current batch. Valid until the next entry.</summary>
+    public ReadOnlySpan<KeyEvent> BatchEvents => _writer.BatchEvents;
+
     /// <summary>
     /// Applies one committed entry. If the reply to a membership entry has an error, raft must not make the change either. Nothing
     /// is durable or visible before <see cref="Commit"/>, so replies must be sent after it.

@@ -19,6 +19,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private readonly IReplies<Reply> _replies;
     private readonly ITraceSink _trace;
     private readonly Action<ClusterFacts>? _onFacts;
+    private readonly AppliedEntries? _observed;
     private readonly ILaneFactory _lanes;
     private readonly Action _postLeasesDue;
     private readonly Func<Instant> _clock;
@@ -52,6 +53,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _replies = platform.Replies;
         _trace = platform.Trace;
         _onFacts = platform.OnClusterFacts;
+        _observed = platform.OnApplied is { } observer ? new AppliedEntries(observer) : null;
         _lanes = platform.Lanes;
         // If the lane is full, this message is dropped, and the next tick does the work.
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
@@ -100,6 +102,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
                 _leases.Wake(_now);
                 break;
             case ApplyMessage.Leadership leadership:
+                _observed?.OnLeadership(leadership.Term, leadership.Leads);
                 _leases.OnLeadership(leadership.Term, leadership.Leads, _last.Term, _now);
                 break;
             case ApplyMessage.Lease lease:
@@ -160,7 +163,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private void ApplyOne(in LogEntry committed)
     {
         var entry = MembershipCodec.OrNothing(committed);
-        var reply = _applier.Apply(entry, _now);
+        var reply = _observed is null ? _applier.Apply(entry, _now) : _observed.Apply(_applier, entry, _now);
         var command = entry.Kind == LogEntryKind.Command ? entry.Data : default;
         _trace.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0) { Data = command });
         _last = new AppliedState(entry.Index, entry.Term);

@@ -38,6 +38,8 @@ internal sealed class TxnApplier
     /// <summary>The applied transactions with more than one operation. As in etcd, comparisons do not count here.</summary>
     public long Compound { get; private set; }
 
+    public ReadOnlySpan<bool> LastBranches => _path.Branches;
+
     /// <summary>
     /// <paramref name="body"/> is null if no call waits for the response. Ranges are then only checked, because they can refuse the
     /// transaction, but not read.

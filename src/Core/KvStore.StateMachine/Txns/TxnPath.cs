@@ -14,6 +14,8 @@ internal sealed class TxnPath
 
     public bool this[int place] => _branches[place];
 
+    public ReadOnlySpan<bool> Branches => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_branches);
+
     /// <summary>The comparisons that were evaluated. Each reads the key space.</summary>
     public int Compares { get; private set; }
 
