@@ -12,6 +12,9 @@ public static class KvStoreErrors
     public static readonly EtcdError UrlsOfAnother =
         new(GrpcCode.FailedPrecondition, "kvstore: these peer URLs already belong to another voting member");
 
+    public static readonly EtcdError AuditLogBehind =
+        new(GrpcCode.ResourceExhausted, "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later");
+
     public static readonly EtcdError NoSpaceForCopy =
         new(GrpcCode.ResourceExhausted, "kvstore: not enough disk space on this member to take a snapshot");
 

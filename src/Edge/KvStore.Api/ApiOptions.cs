@@ -27,6 +27,9 @@ public sealed record ApiOptions
     /// </summary>
     public int ResponseBytesMax { get; init; } = ApplierOptions.ResponseBytesDefault;
 
+    /// <summary>--audit-log; null if it is off. The node and the middleware must report to the same trail.</summary>
+    public AuditTrail? Audit { get; init; }
+
     /// <summary>--max-txn-ops.</summary>
     public int TxnOpsMax { get; init; } = 128;
 

@@ -224,6 +224,9 @@ public sealed record GrpcMiddlewareOptions
     /// </summary>
     public Func<GrpcCall, GrpcStatus>? Admit { get; init; }
 
+    /// <summary>As <see cref="Admit"/>, but called when <see cref="GrpcCall.Request"/> is read. Only for methods with a single request.</summary>
+    public Func<GrpcCall, GrpcStatus>? AdmitRequest { get; init; }
+
     /// <summary>Called when a call has ended, with its status, for logs and metrics. Must be quick and must not throw.</summary>
     public Action<GrpcCall, GrpcStatus>? OnFinished { get; init; }
 

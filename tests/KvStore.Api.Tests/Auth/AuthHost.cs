@@ -24,12 +24,12 @@ internal sealed class AuthHost : IAsyncDisposable
 
     public ApiHost Api { get; }
 
-    public static async Task<AuthHost> StartAsync(CallerSecurity? security = null)
+    public static async Task<AuthHost> StartAsync(CallerSecurity? security = null, AuditTrail? audit = null)
     {
-        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(10) };
+        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(10), Audit = audit };
         var calls = new PendingCalls(options);
         security ??= ApiHost.SecurityWith(new SimpleTokens(options.Time, TimeSpan.FromMinutes(5)));
-        var host = new AuthHost(await ApiHost.ServeAsync(new SingleNode(calls, security.Tokens as StateMachine.ITokenAssignments), calls, options, security));
+        var host = new AuthHost(await ApiHost.ServeAsync(new SingleNode(calls, security.Tokens as StateMachine.ITokenAssignments, audit), calls, options, security));
         await host.FillAsync();
         return host;
     }

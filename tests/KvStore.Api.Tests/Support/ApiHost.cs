@@ -74,11 +74,12 @@ internal sealed class ApiHost : IAsyncDisposable
             kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseClearText(limits));
         });
         var app = builder.Build();
-        var middleware = new GrpcMiddleware(services.Table, new GrpcMiddlewareOptions
+        var hooks = new GrpcMiddlewareOptions
         {
             OnFinished = services.Record,
             Admit = services.Admit, Stopping = stopping.Token, Answers = answers ?? AnswerBudget.OfProcess(options.Time),
-        });
+        };
+        var middleware = new GrpcMiddleware(services.Table, options.Audit?.Observe(hooks) ?? hooks);
         var json = new JsonGateway(middleware);
         app.UseGrpc(middleware).Run(http => json.AnswerAsync(http, http.Request.Path.Value!));
         await app.StartAsync();

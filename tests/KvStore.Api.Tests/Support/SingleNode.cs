@@ -13,7 +13,7 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
     private readonly ThreadLaneFactory _lanes;
     private readonly TickPump _pump;
 
-    public SingleNode(PendingCalls calls, ITokenAssignments? tokens = null)
+    public SingleNode(PendingCalls calls, ITokenAssignments? tokens = null, AuditTrail? audit = null)
     {
         var options = new NodeOptions
         {
@@ -32,6 +32,7 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
                 Lanes = _lanes,
                 Replies = calls,
                 Trace = this,
+                OnApplied = audit is null ? null : audit.OnApplied,
                 Now = () => clock.Now,
                 Seed = 3,
             },

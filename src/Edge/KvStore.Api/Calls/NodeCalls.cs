@@ -36,6 +36,7 @@ public sealed class NodeCalls
         _options = options;
         Identity = new CallerIdentity(node, security, call => AskAsync(call, NodeRequest.ReadIndex));
         calls.TimeoutError = TimeoutError;
+        options.Audit?.Identity = Identity;
     }
 
     /// <summary>Finds out who sent a call.</summary>
@@ -71,6 +72,7 @@ public sealed class NodeCalls
         CommandWriter.Write(command, id, Encode(caller), kind, request);
         if (command.WrittenCount > _options.RequestBytesMax)
             return Refused(EtcdErrors.RequestTooLarge);
+        _options.Audit?.OnProposing(call, id, kind);
         var reply = _calls.Begin(id, call, isCommand: true);
         return Await(call, id, reply, _node.TryPropose(id, command.WrittenMemory));
     }
@@ -88,6 +90,8 @@ public sealed class NodeCalls
     public ValueTask<Reply> AskAsync(GrpcCall? call, NodeRequest request)
     {
         var id = _ids.Next();
+        if (call is not null && request is MembershipRequest)
+            _options.Audit?.OnProposing(call, id);
         var reply = _calls.Begin(id, call, isCommand: false);
         return Await(call, id, reply, _node.TryAsk(id, request));
     }

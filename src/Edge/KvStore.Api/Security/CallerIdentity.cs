@@ -73,6 +73,19 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
     /// <summary>Null if the caller is any user or authentication is off.</summary>
     public async ValueTask<EtcdError?> CheckKnownAsync(GrpcCall call) => (await IdentifyAsync(call).ConfigureAwait(false)).CheckKnown();
 
+    /// <summary>The user's name for a report, even if the call was refused before it was identified. Does not log invalid credentials.</summary>
+    public string? UserOf(GrpcCall call)
+    {
+        if (call.User is not null || node.Auth is not { IsEnabled: true } table)
+            return call.User;
+        if (TokenOf(call) is not { } token)
+            return CertifiedUser(call);
+        return security.Tokens.TryIdentify(token, table.Revision, out var caller) ? caller.User : null;
+    }
+
+    /// <summary>The common name; empty if there is none.</summary>
+    public string NameOf(X509Certificate2 certificate) => _names.GetValue(certificate, static known => CertificateNames.CommonName(known) ?? "");
+
     private static Identity Refused(AuthTable table) => new(table, Caller.None, EtcdErrors.InvalidAuthToken);
 
     private async ValueTask<Identity> IdentifyLaterAsync(GrpcCall call)
@@ -90,13 +103,15 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
 
     private Caller ByCertificate(GrpcCall call, AuthTable table)
     {
-        if (!security.UsesCertificates || call.Header(GatewayHeader) is not null || call.PeerCertificate is not { } certificate)
+        if (CertifiedUser(call) is not { } name)
             return Caller.None;
-        var name = _names.GetValue(certificate, static known => CertificateNames.CommonName(known) ?? "");
         if (name.Length == 0)
             security.OnRefused?.Invoke("", AuthRefusalReason.CertificateWithoutName);
         return new Caller(name, table.Revision);
     }
+
+    private string? CertifiedUser(GrpcCall call) =>
+        security.UsesCertificates && call.Header(GatewayHeader) is null && call.PeerCertificate is { } certificate ? NameOf(certificate) : null;
 }
 
 /// <summary>The caller and the auth state that identified it, or the error.</summary>

@@ -72,6 +72,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or roles changed.
                 (refused ?? await _reads.StillPermitsAsync(call, authorization, ReadKind.Range, request).ConfigureAwait(false)).ThrowIfRefused();
+                options.Audit?.OnRead(call, stream.HeaderRevision);
                 sending = responses.WriteAsync(new EncodedAnswer { Head = ChunkHead(stream, chunk), Body = chunk.WrittenMemory });
                 (chunk, sent) = (sent, chunk);
             }
@@ -166,7 +167,11 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         if (error is null && kind == ReadKind.Txn)
             call.FailedBranches = TxnBranches.Failed(body.WrittenSpan);
         if (error is null)
+        {
+            options.Audit?.OnRead(call, revision);
             return new PooledAnswer(_bodies, body) { Head = headers.Encoded(revision) };
+        }
+
         _bodies.Return(body);
         return context.Refuse(error);
     }

@@ -26,6 +26,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             (await calls.AskAsync(call, new NodeRequest.CopyStore(copy)).ConfigureAwait(false)).OrThrow();
             // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot would look complete.
             var image = SnapshotImage.Of(copy.Store!, () => !call.CancellationToken.IsCancellationRequested) ?? throw new OperationCanceledException();
+            options.Audit?.OnRead(call, Revision.Zero);
             await SendAsync(call, image, responses).ConfigureAwait(false);
         }
         finally

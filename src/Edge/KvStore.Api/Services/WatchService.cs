@@ -92,6 +92,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused = identity.Error ?? Authorize(identity, request);
+        refused = options.Audit?.AdmitWatcher(call, request, refused) ?? refused;
         return refused is null ? null : $"rpc error: code = {(GoStatusCode)(int)refused.Code} desc = {refused.Text}";
     }
 

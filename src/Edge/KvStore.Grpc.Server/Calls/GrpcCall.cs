@@ -98,6 +98,12 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The underlying HTTP request, for everything that this type does not offer.</summary>
     public HttpContext Http => _http;
 
+    /// <summary>The request that the client sent. It differs from <see cref="Http"/> for a call through a <see cref="LocalChannel"/>.</summary>
+    public HttpContext Origin => LocalExchange?.Origin ?? _http;
+
+    /// <summary>The certificate of the client's connection, for logs. Only <see cref="PeerCertificate"/> may identify a user.</summary>
+    public X509Certificate2? OriginCertificate => Origin.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
+
     internal MethodEntry Entry { get; }
 
     internal GrpcMiddleware Middleware => _middleware;

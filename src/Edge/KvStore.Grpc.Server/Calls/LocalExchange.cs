@@ -33,6 +33,9 @@ internal sealed class LocalExchange :
         RequestAborted = _aborting.Token;
     }
 
+    /// <summary>The client's request that causes the call, directly or through other calls in memory.</summary>
+    public HttpContext Origin => _origin.Features.Get<LocalExchange>()?.Origin ?? _origin;
+
     public PipeReader ResponseBody => _response.Reader;
 
     public PipeReader Reader => _request.Reader;

@@ -118,6 +118,8 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
         Message = message.First[HeadBytes..];
         call.Entry.Counters.OnReceived();
         call.Middleware.OnReceived(HeadBytes + length);
+        if (_isSingle && call.Middleware.Options.AdmitRequest?.Invoke(call) is { IsOK: false } refusal)
+            throw new GrpcException(refusal);
         return true;
     }
 

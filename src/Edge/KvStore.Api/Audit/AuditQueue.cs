@@ -1,0 +1,202 @@
+using KvStore.Primitives;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// The lines that wait for the audit file, and the thread that writes them in order. Any thread adds lines, and never waits for the file.
+/// A failed write is repeated. If the queue is full, lines are dropped, and a "gap" line takes their place.
+/// </summary>
+public sealed class AuditQueue : IDisposable
+{
+    private const int BatchBytes = 64 * 1024;
+
+    /// <summary>The thread collects lines for this time after a write. Otherwise each call would wake it.</summary>
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>More syncs would slow down the write-ahead log if it is on the same disk.</summary>
+    private static readonly TimeSpan SyncInterval = TimeSpan.FromSeconds(1);
+
+    private readonly AuditOptions _options;
+    private readonly IAuditFile _file;
+    private readonly Thread _thread;
+    private readonly object _lock = new();
+    private readonly Queue<byte[]> _lines = new();
+    private AuditCounts _counts;
+    private (DateTimeOffset Since, long Dropped, long Refused)? _gap;
+    private long? _busySince;
+    private bool _fails;
+    private bool _isStopping;
+
+    // Only the writing thread uses these.
+    private readonly ByteWriter _batch = new(BatchBytes);
+    private int _batchLines;
+    private long? _unsyncedSince;
+
+    public AuditQueue(AuditOptions options, IAuditFile file)
+    {
+        _options = options;
+        _file = file;
+        Add(Event("start").End());
+        _thread = new Thread(Run) { Name = "audit", IsBackground = true };
+        _thread.Start();
+    }
+
+    public AuditCounts Counts
+    {
+        get
+        {
+            lock (_lock)
+                return _counts with { IsBehind = IsBehind };
+        }
+    }
+
+    private bool IsBehind =>
+        _fails || _counts.QueuedBytes >= _options.BehindBytes || (_busySince is { } since && _options.Time.GetElapsedTime(since) > _options.StallTime);
+
+    /// <summary>Writes and syncs the waiting lines. If the file fails or hangs, they remain in <see cref="AuditCounts.QueuedBytes"/>.</summary>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            if (_isStopping)
+                return;
+            EndGap();
+            Enqueue(Event("stop").End());
+            _isStopping = true;
+        }
+
+        _thread.Join(_options.StopTime);
+    }
+
+    /// <summary>False if an audited call must be refused. It then counts in the next "gap" line.</summary>
+    internal bool TryAdmit()
+    {
+        if (!_options.RefusesCalls)
+            return true;
+        lock (_lock)
+        {
+            if (!IsBehind)
+                return true;
+            BeginGap();
+            _counts = _counts with { Refused = _counts.Refused + 1 };
+            return false;
+        }
+    }
+
+    internal void Add(byte[] line)
+    {
+        lock (_lock)
+        {
+            if (_counts.QueuedBytes + line.Length > _options.QueueBytesMax)
+            {
+                BeginGap();
+                _counts = _counts with { Dropped = _counts.Dropped + 1 };
+                return;
+            }
+
+            EndGap();
+            Enqueue(line);
+        }
+    }
+
+    private void BeginGap() => _gap ??= (_options.Time.GetUtcNow(), _counts.Dropped, _counts.Refused);
+
+    private void EndGap()
+    {
+        if (_gap is not { } before)
+            return;
+        _gap = null;
+        Enqueue(Event("gap").Time("since", before.Since).Number("dropped", _counts.Dropped - before.Dropped).Number("refused", _counts.Refused - before.Refused).End());
+    }
+
+    private AuditLine Event(string name) => AuditLine.Begin(_options).Text("event", name);
+
+    private void Enqueue(byte[] line)
+    {
+        _lines.Enqueue(line);
+        _counts = _counts with { QueuedBytes = _counts.QueuedBytes + line.Length };
+        if (_lines.Count == 1)
+            Monitor.Pulse(_lock);
+    }
+
+    private void Run()
+    {
+        while (true)
+        {
+            var (isStopping, hasMore) = TakeBatch();
+            var isLast = isStopping && !hasMore;
+            var isWritten = TryWrite(mustSync: isLast);
+            lock (_lock)
+                (_fails, _busySince) = (!isWritten, null);
+            if (isLast || (isStopping && !isWritten))
+                return;
+            if (!isWritten)
+                Thread.Sleep(_options.RetryInterval);
+            else if (!hasMore)
+                Thread.Sleep(Pause);
+        }
+    }
+
+    /// <summary>Waits for work, and fills the batch. After a failed write, the batch still has the lines of that write.</summary>
+    private (bool IsStopping, bool HasMore) TakeBatch()
+    {
+        lock (_lock)
+        {
+            if (_counts.QueuedBytes == 0)
+                EndGap();
+            if (_counts.QueuedBytes == 0)
+                Monitor.Wait(_lock, _unsyncedSince is null ? Timeout.InfiniteTimeSpan : SyncInterval);
+            for (; _batch.WrittenCount < BatchBytes && _lines.TryDequeue(out var line); _batchLines++)
+                _batch.Write(line);
+            _busySince = _options.Time.GetTimestamp();
+            return (_isStopping, _lines.Count > 0);
+        }
+    }
+
+    private bool TryWrite(bool mustSync)
+    {
+        try
+        {
+            if (_batchLines > 0)
+                AppendBatch();
+            if (_unsyncedSince is { } since && (mustSync || _options.Time.GetElapsedTime(since) >= SyncInterval))
+            {
+                _file.Sync();
+                _unsyncedSince = null;
+            }
+
+            return true;
+        }
+        catch (IOException)
+        {
+            // The file logs the cause.
+            return false;
+        }
+    }
+
+    private void AppendBatch()
+    {
+        _file.Append(_batch.WrittenSpan);
+        _unsyncedSince ??= _options.Time.GetTimestamp();
+        lock (_lock)
+            _counts = _counts with { Written = _counts.Written + _batchLines, QueuedBytes = _counts.QueuedBytes - _batch.WrittenCount };
+        _batch.Clear();
+        _batchLines = 0;
+    }
+}
+
+/// <summary>The figures of the audit trail since the start. All are zero while it is off.</summary>
+/// <param name="Written">Lines in the file.</param>
+/// <param name="Dropped">Lines that did not fit into the queue.</param>
+/// <param name="Refused">Calls that were refused because the file was behind.</param>
+/// <param name="QueuedBytes">The size of the lines that are not written yet.</param>
+/// <param name="IsBehind">True while the file fails, hangs or is too slow.</param>
+public readonly record struct AuditCounts(long Written, long Dropped, long Refused, long QueuedBytes, bool IsBehind)
+{
+    public void WriteTo(PrometheusText text) => text
+        .Only("kvstore_audit_lines_written_total", Written)
+        .Only("kvstore_audit_lines_dropped_total", Dropped)
+        .Only("kvstore_audit_calls_refused_total", Refused)
+        .Only("kvstore_audit_queued_bytes", QueuedBytes)
+        .Only("kvstore_audit_behind", IsBehind ? 1 : 0);
+}

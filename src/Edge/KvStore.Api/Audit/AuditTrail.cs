@@ -1,0 +1,208 @@
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Decides when a call gets its line in the audit trail (ADR 0035). A command gets it when this member applies it, so changes are in the
+/// order of the log, even if their caller has left. A read gets it before its data is sent. Any other call gets it when it ends. Any thread.
+/// </summary>
+public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<RequestId, AuditedCall> _proposed = [];
+
+    /// <summary>Proposals for which no call waits, oldest first. Raft may have lost them, so they must be forgotten some time.</summary>
+    private readonly Queue<RequestId> _abandoned = new();
+
+    /// <summary>Set once, before the first call.</summary>
+    internal CallerIdentity Identity { get; set; } = null!;
+
+    /// <summary>The options of a middleware whose calls this trail records.</summary>
+    public GrpcMiddlewareOptions Observe(GrpcMiddlewareOptions middleware) =>
+        middleware with { AdmitRequest = AdmitRequest, OnFinished = middleware.OnFinished + OnFinished };
+
+    /// <summary>For <see cref="NodePlatform.OnApplied"/>.</summary>
+    public void OnApplied(AppliedEntry applied)
+    {
+        var reply = applied.Reply;
+        if ((reply.Request.IsNone ? OfLeader(applied) : Take(reply.Request)) is not { } call)
+            return;
+        var line = Begin(call).Request(applied).Changes(applied.Changes).NumberUnlessZero("revision", reply.Revision.Value).Number("index", (long)applied.Entry.Index.Value);
+        queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), StatusOf(reply.Error)));
+    }
+
+    /// <summary>Call this before a command goes to the node. Without a call, the member proposes it by itself.</summary>
+    internal void OnProposing(GrpcCall? call, RequestId request, CommandKind kind)
+    {
+        if (call is not null)
+        {
+            // A login may need several commands or none. It gets one line at its end.
+            if (kind != CommandKind.Authenticate)
+                OnProposing(call, request);
+            return;
+        }
+
+        lock (_lock)
+        {
+            _proposed[request] = new AuditedCall($"Auto/{kind}");
+            Abandon(request);
+        }
+    }
+
+    /// <summary>Call this before a request goes to the node, if it will become an entry of the log.</summary>
+    internal void OnProposing(GrpcCall call, RequestId request)
+    {
+        if (call.State is not AuditedCall audited)
+            return;
+        (audited.User, audited.Proposal) = (call.User, request);
+        lock (_lock)
+            _proposed[request] = audited;
+    }
+
+    /// <summary>Call this before data is sent. The end of the call would be too late, because a client can delay it for ever.</summary>
+    internal void OnRead(GrpcCall call, Revision revision)
+    {
+        if (call.State is not AuditedCall audited)
+            return;
+        call.State = null;
+        queue.Add(End(Begin(audited, call).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK));
+    }
+
+    /// <summary>Records a new watcher with its result. Returns an error if the trail refuses the watcher.</summary>
+    internal EtcdError? AdmitWatcher(GrpcCall call, WatchCreateRequest request, EtcdError? refused)
+    {
+        // An empty key means the smallest key.
+        if (!options.Policy.Covers(request.Key.IsEmpty ? [0] : request.Key.Span, request.RangeEnd.Span))
+            return null;
+        if (!queue.TryAdmit())
+            return KvStoreErrors.AuditLogBehind;
+        var line = Begin(Describe(call), call).Range(request.Key.Span, request.RangeEnd.Span).NumberUnlessZero("at_revision", request.StartRevision);
+        queue.Add(End(line, StatusOf(refused)));
+        return null;
+    }
+
+    private GrpcStatus AdmitRequest(GrpcCall call)
+    {
+        if (!IsAudited(AuditedMethods.Of(call.Method).Rule, call.Request))
+            return GrpcStatus.OK;
+        if (!queue.TryAdmit())
+            return StatusOf(KvStoreErrors.AuditLogBehind);
+        call.State = Describe(call);
+        return GrpcStatus.OK;
+    }
+
+    private bool IsAudited(AuditRule rule, ReadOnlySpan<byte> request) => rule switch
+    {
+        AuditRule.Always => true,
+        AuditRule.ChosenRange => options.Policy.CoversRange(request),
+        AuditRule.WritingOrChosenTxn => options.Policy.CoversTxn(request, depth: 0),
+        AuditRule.ChangedAlarm => AuditedRequests.Parse(AlarmRequest.Parser, request) is not AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get },
+        _ => false,
+    };
+
+    private void OnFinished(GrpcCall call, GrpcStatus status)
+    {
+        if (call.State is not AuditedCall { IsApplied: false } audited)
+            return;
+        var isPending = !audited.Proposal.IsNone && !IsDefinite(status.Code);
+        var line = End(Begin(audited, call).Id("pending", isPending ? audited.Proposal.Value : 0), status);
+        lock (_lock)
+        {
+            if (audited.IsApplied)
+                return;
+            audited.IsPending = isPending;
+            if (isPending)
+                Abandon(audited.Proposal);
+            else
+                _proposed.Remove(audited.Proposal);
+            // Under the lock, so that a pending line comes before the line that resolves it.
+            queue.Add(line);
+        }
+    }
+
+    /// <summary>The codes with which the node refuses a proposal before it reaches the log.</summary>
+    private static bool IsDefinite(StatusCode code) =>
+        code is StatusCode.ResourceExhausted or StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.NotFound;
+
+    private void Abandon(RequestId request)
+    {
+        _abandoned.Enqueue(request);
+        if (_abandoned.Count > options.AbandonedCallsMax)
+            _proposed.Remove(_abandoned.Dequeue());
+    }
+
+    private AuditedCall? Take(RequestId request)
+    {
+        lock (_lock)
+        {
+            if (_proposed.Remove(request, out var call))
+                call.IsApplied = true;
+            return call;
+        }
+    }
+
+    /// <summary>A change without a request is recorded by the leader that proposed it.</summary>
+    private static AuditedCall? OfLeader(in AppliedEntry applied)
+    {
+        var entry = applied.Entry;
+        if (!applied.WasLedHere || applied.Reply.Error is not null || entry.Data.IsEmpty)
+            return null;
+        if (entry.Kind == LogEntryKind.Membership)
+            return new AuditedCall("Auto/Membership");
+        return CommandFields.TryRead(entry.Data.Span, out var command) && command.Kind == CommandKind.LeaseRevoke ? new AuditedCall("Auto/LeaseExpiry") : null;
+    }
+
+    private AuditedCall Describe(GrpcCall call)
+    {
+        var origin = call.Origin;
+        var address = call.RemoteEndPoint as System.Net.IPEndPoint;
+        if (address is { Address.IsIPv4MappedToIPv6: true })
+            address.Address = address.Address.MapToIPv4();
+        return new AuditedCall(AuditedMethods.Of(call.Method).Name)
+        {
+            Certificate = call.OriginCertificate is { } certificate ? Identity.NameOf(certificate) : null,
+            Address = address?.ToString(),
+            Via = origin == call.Http ? null : origin.Request.Path.Value,
+        };
+    }
+
+    private AuditLine Begin(AuditedCall audited, GrpcCall call)
+    {
+        audited.User ??= Identity.UserOf(call);
+        return Begin(audited).Request(AuditedMethods.Of(call.Method).Request, call.Request);
+    }
+
+    private AuditLine Begin(AuditedCall call) => AuditLine.Begin(options)
+        .Text("user", call.User).Text("certificate", call.Certificate).Text("address", call.Address).Text("method", call.Method).Text("via", call.Via);
+
+    private static byte[] End(AuditLine line, GrpcStatus status) => line.Text("result", status.Code.ToString()).Text("error", status.Message).End();
+
+    private static GrpcStatus StatusOf(EtcdError? error) => error is null ? GrpcStatus.OK : new GrpcStatus((StatusCode)(int)error.Code, error.Text);
+
+    /// <summary>The <see cref="GrpcCall.State"/> of a call that needs a line. It has no part of the request, so it may outlive the call.</summary>
+    private sealed class AuditedCall(string method)
+    {
+        public string Method => method;
+
+        public string? User { get; set; }
+
+        public string? Certificate { get; init; }
+
+        public string? Address { get; init; }
+
+        public string? Via { get; init; }
+
+        public RequestId Proposal { get; set; }
+
+        public bool IsApplied { get; set; }
+
+        /// <summary>True if the call ended before its proposal was applied.</summary>
+        public bool IsPending { get; set; }
+    }
+}

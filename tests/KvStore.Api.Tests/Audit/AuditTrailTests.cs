@@ -1,0 +1,196 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Lock;
+using KvStore.Protocol.PrefixLimits;
+using KvStore.StateMachine;
+
+namespace KvStore.Api.Tests;
+
+public sealed class AuditTrailTests
+{
+    private const string Denied = "'result':'PermissionDenied','error':'etcdserver: permission denied'";
+
+    private static readonly ByteString Value = Key("canary");
+
+    [Fact]
+    public async Task EveryRpc_IsClassified()
+    {
+        await using var host = await ApiHost.StartAsync();
+        AuditedMethods.All.Select(method => method.Path).Should().BeEquivalentTo(host.Services.Table.Counters.Select(counters => counters.Method.Path));
+    }
+
+    [Fact]
+    public async Task EveryChangingRpc_AllowedOrNot_HasOneLineWithItsUser_AndNoSecret()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual);
+        await using var host = await AuthHost.StartAsync(audit: audit.Trail);
+        var all = await audit.TakeAsync();
+        var methods = AuditedMethods.All.ToDictionary(method => method.Path);
+        foreach (var row in AccessTable.Rows().Where(row => methods[row.Path].Rule == AuditRule.Always))
+        {
+            foreach (var user in new[] { "plain", "root" })
+            {
+                var result = await CallAsync(host, user, row.Path, row.Request);
+                var line = (await audit.TakeAsync()).Should().ContainSingle(row.Path).Which;
+                var start = $"'user':'{user}','method':'{methods[row.Path].Name}',";
+                line.Should().StartWith(start).And.Contain($"'result':'{result}'");
+                if (row.Request.CalculateSize() > 0)
+                    line[start.Length..].Should().NotMatchRegex("^'(revision|result)'", "{0} has fields", row.Path);
+                all.Add(line);
+            }
+        }
+
+        // A bcrypt hash begins with "$2", which is "JDJ" in base64.
+        string.Concat(all).Should().NotContainAny(AuthHost.Password, "$2", "JDJ", host.TokenOf("root").Split('.')[0]);
+    }
+
+    [Fact]
+    public async Task Changes_NameTheirKeys_AndTheBranchThatRan()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual);
+        await using var host = await AuthHost.StartAsync(audit: audit.Trail);
+        await audit.TakeAsync();
+        var fails = new Compare { Key = Key("a"), Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = Value };
+        var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Put("c") }, Failure = { Put("d") } } };
+        var txn = new TxnRequest { Compare = { fails }, Success = { Put("b") }, Failure = { nested } };
+        await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
+        await CallAsync(host, "root", "KV/Txn", txn);
+        await CallAsync(host, "reader", "KV/Txn", txn);
+        await CallAsync(host, "root", "KV/DeleteRange", new DeleteRangeRequest { Key = Key("a"), RangeEnd = Key("d") });
+        await CallAsync(host, "root", "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = AuthHost.SecretLease });
+        await CallAsync(host, "writer", "/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("k/9") });
+        await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = Value });
+        await CallAsync(host, "unknown", "KV/Put", Put("a").RequestPut);
+        await CallAsync(host, "root", "/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("t/"), Keys = 5, Bytes = 0 });
+        await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest());
+        await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 255 });
+        await host.Api.Services.Calls.ProposeForNobodyAsync(call: null, CommandKind.Compaction, new CompactionRequest { Revision = 2 }.ToByteArray());
+        (await audit.TakeAsync()).Should().Equal(
+            "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
+            "'user':'root','method':'KV/Txn','succeeded':false,'compares':[{'key':'a'}],'operations':[{'op':'Put','key':'c'}],'changed':1,'revision':5,'result':'OK'",
+            "'user':'reader','method':'KV/Txn','compares':[{'key':'a'}],'operations':[{'op':'Put','key':'b'},{'op':'Put','key':'c'},{'op':'Put','key':'d'}],'revision':5," + Denied,
+            "'user':'root','method':'KV/DeleteRange','key':'a','range_end':'d','changed':2,'deleted':[{'key':'a'},{'key':'c'}],'revision':6,'result':'OK'",
+            "'user':'root','method':'Lease/LeaseRevoke','lease':'0000000000000007','changed':1,'deleted':[{'key':'secret'}],'revision':7,'result':'OK'",
+            "'user':'writer','method':'KV/DeleteRange','via':'/v3lockpb.Lock/Unlock','key':'k/9','changed':1,'deleted':[{'key':'k/9'}],'revision':8,'result':'OK'",
+            "'user':'writer','method':'KV/Put','result':'InvalidArgument','error':'etcdserver: key is not provided'",
+            "'method':'KV/Put','key':'a','result':'Unauthenticated','error':'etcdserver: invalid auth token'",
+            "'user':'root','method':'Limits/LimitSet','prefix':'t/','keys':5,'bytes':0,'revision':8,'result':'OK'",
+            "'user':'root','method':'Maintenance/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'ff','revision':8,'result':'OK'",
+            "'method':'Auto/Compaction','at_revision':2,'revision':8,'result':'OK'");
+    }
+
+    [Fact]
+    public async Task Reads_AreRecorded_OnlyIfTheyOverlapThePolicy()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual);
+        await using var host = await AuthHost.StartAsync(audit: audit.Trail);
+        await audit.TakeAsync();
+        foreach (var end in new[] { Key("k/"), Key("z") })
+        {
+            var range = new RangeRequest { Key = Key("a"), RangeEnd = end };
+            var watch = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("a"), RangeEnd = end } };
+            await CallAsync(host, "root", "KV/Range", range);
+            await CallAsync(host, "plain", "KV/Range", range);
+            await CallAsync(host, "root", "KV/RangeStream", range);
+            await CallAsync(host, "root", "KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = range } } });
+            await CallAsync(host, "root", "KV/Txn", new TxnRequest { Compare = { new Compare { Key = Key("a"), RangeEnd = end } } });
+            await CallAsync(host, "root", "Watch/Watch", watch);
+            await CallAsync(host, "plain", "Watch/Watch", watch);
+        }
+
+        (await audit.TakeAsync()).Should().Equal(
+            "'user':'root','method':'KV/Range','key':'a','range_end':'z','revision':3,'result':'OK'",
+            "'user':'plain','method':'KV/Range','key':'a','range_end':'z'," + Denied,
+            "'user':'root','method':'KV/RangeStream','key':'a','range_end':'z','revision':3,'result':'OK'",
+            "'user':'root','method':'KV/Txn','operations':[{'op':'Range','key':'a','range_end':'z'}],'revision':3,'result':'OK'",
+            "'user':'root','method':'KV/Txn','compares':[{'key':'a','range_end':'z'}],'revision':3,'result':'OK'",
+            "'user':'root','method':'Watch/Watch','key':'a','range_end':'z','result':'OK'",
+            "'user':'plain','method':'Watch/Watch','key':'a','range_end':'z'," + Denied);
+    }
+
+    [Fact]
+    public async Task FullDisk_RefusesAuditedCallsWithoutEffect_AndServesOthers()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual with { RefusesCalls = true });
+        await using var host = await AuthHost.StartAsync(audit: audit.Trail);
+        await audit.TakeAsync();
+        audit.IsFull = true;
+        await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
+        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
+        var refusal = KvStoreErrors.AuditLogBehind;
+        (await host.RefusalAsync("root", "KV/Put", Put("b").RequestPut)).Should().Be(refusal.ToString());
+        (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") })).Should().Be(refusal.ToString());
+        (await CallAsync(host, "root", "Watch/Watch", new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("k/9") } })).Should().EndWith(refusal.Text);
+        (await host.CallAsync<RangeResponse>("root", "KV/Range", new RangeRequest { Key = Key("b") })).Count.Should().Be(0);
+
+        audit.IsFull = false;
+        await MemoryTrail.UntilAsync(() => !audit.Queue.Counts.IsBehind);
+        await CallAsync(host, "root", "KV/Put", Put("c").RequestPut);
+        (await audit.TakeAsync()).Should().Equal(
+            "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
+            "'event':'gap','dropped':0,'refused':3",
+            "'user':'root','method':'KV/Put','key':'c','changed':1,'revision':5,'result':'OK'");
+    }
+
+    [Fact]
+    public async Task CallThatEndsBeforeItIsApplied_IsPending_AndIsResolvedWhileItIsRemembered()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual with { AbandonedCallsMax = 1 });
+        var options = new ApiOptions { Time = new ManualTime(), Audit = audit.Trail };
+        var calls = new PendingCalls(options);
+        await using var host = await ApiHost.ServeAsync(new InstantNode(calls) { HoldsReplies = true }, calls, options);
+        var ids = new RequestIds(host.Member.Status.Self, entropy: 1);
+        RequestId[] requests = [ids.Next(), ids.Next()];
+        foreach (var request in requests)
+        {
+            host.Member.AtNextProposal = () => calls.Fail(request, EtcdErrors.Timeout);
+            await host.RefusalAsync("KV/Put", Put("a").RequestPut);
+        }
+
+        foreach (var request in requests)
+        {
+            var command = new ByteWriter();
+            CommandWriter.Write(command, request, default, CommandKind.Put, Put("a").RequestPut.ToByteArray());
+            audit.Trail.OnApplied(new AppliedEntry { Entry = new LogEntry { Kind = LogEntryKind.Command, Data = command.WrittenMemory }, Reply = Reply.Done(request) });
+        }
+
+        var names = requests.Select(request => request.Value.ToString("x", CultureInfo.InvariantCulture)).ToList();
+        (await audit.TakeAsync()).Should().Equal(
+        [
+            "'event':'start'",
+            .. names.Select(name => $"'method':'KV/Put','key':'a','pending':'{name}','result':'Unavailable','error':'etcdserver: request timed out'"),
+            $"'method':'KV/Put','key':'a','resolves':'{names[1]}','result':'OK'",
+        ]);
+    }
+
+    /// <summary>The status code of a call of any shape. For a watch, the reason why it was cancelled.</summary>
+    private static async Task<string> CallAsync(AuthHost host, string user, string method, IMessage request)
+    {
+        try
+        {
+            using var stream = host.Api.Channel.OpenStream(ApiHost.Path(method), new CallOptions { Headers = host.As(user) });
+            await stream.WriteAsync(request.ToByteArray());
+            while (await stream.MoveNextAsync())
+            {
+                if (request is WatchRequest)
+                    return WatchResponse.Parser.ParseFrom(stream.Current.Span).CancelReason;
+            }
+
+            return "OK";
+        }
+        catch (GrpcException refused)
+        {
+            return refused.Code.ToString();
+        }
+    }
+
+    private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Key(key), Value = Value } };
+
+    private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
+}

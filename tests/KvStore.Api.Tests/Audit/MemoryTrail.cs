@@ -1,0 +1,85 @@
+using System.Collections.Concurrent;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>An audit trail whose file is in memory, and can be full or hang. It records reads of "k/".</summary>
+internal sealed partial class MemoryTrail : IAuditFile, IDisposable
+{
+    public static readonly AuditOptions Usual = new()
+    {
+        Member = "m",
+        Policy = new AuditPolicy(["k/"u8.ToArray()]),
+        RefusesCalls = false,
+        Time = new ManualTime(),
+        RetryInterval = TimeSpan.FromMilliseconds(5),
+        StopTime = TimeSpan.FromMinutes(1),
+    };
+
+    private readonly ConcurrentQueue<string> _lines = new();
+    private readonly TaskCompletionSource _hangs = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public MemoryTrail(AuditOptions options)
+    {
+        Queue = new AuditQueue(options, this);
+        Trail = new AuditTrail(options, Queue);
+    }
+
+    public AuditQueue Queue { get; }
+
+    public AuditTrail Trail { get; }
+
+    public bool IsFull { get; set; }
+
+    public bool IsSynced { get; private set; }
+
+    /// <summary>Writes wait for this task.</summary>
+    public Task Disk { get; set; } = Task.CompletedTask;
+
+    public Task Hangs => _hangs.Task;
+
+    public static async Task UntilAsync(Func<bool> holds)
+    {
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while (!holds())
+            await Task.Delay(2, patience.Token);
+    }
+
+    /// <summary>The lines since the last call, without the fields that differ between runs, and with ' for ".</summary>
+    public async Task<List<string>> TakeAsync()
+    {
+        await UntilAsync(() => Queue.Counts.QueuedBytes == 0);
+        var taken = new List<string>();
+        while (_lines.TryDequeue(out var line))
+        {
+            JsonNode.Parse(line).Should().BeOfType<JsonObject>();
+            taken.Add(Varying().Replace(line[1..^1].Replace('"', '\''), ""));
+        }
+
+        return taken;
+    }
+
+    public void Append(ReadOnlySpan<byte> lines)
+    {
+        if (Disk is { IsCompleted: false } disk)
+        {
+            _hangs.TrySetResult();
+            disk.Wait();
+        }
+
+        if (IsFull)
+            throw new IOException("No space left on device");
+        IsSynced = false;
+        foreach (var line in Encoding.UTF8.GetString(lines).Split('\n')[..^1])
+            _lines.Enqueue(line);
+    }
+
+    public void Sync() => IsSynced = true;
+
+    public void Dispose() => Queue.Dispose();
+
+    [GeneratedRegex("'(time|member|address|index|since)':[^,]*,")]
+    private static partial Regex Varying();
+}
