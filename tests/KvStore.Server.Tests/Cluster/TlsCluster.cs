@@ -28,14 +28,17 @@ internal sealed class TlsCluster : IDisposable
 
     public string Certificates => _folder.Combine("certs");
 
-    public static async Task<TlsCluster> StartAsync(int members, params string[] further)
+    public static Task<TlsCluster> StartAsync(int members, params string[] further) => StartAsync(members, _ => further);
+
+    /// <summary>With further flags by the member's name.</summary>
+    public static async Task<TlsCluster> StartAsync(int members, Func<string, string[]> further)
     {
         var cluster = new TlsCluster();
         Directory.CreateDirectory(cluster.Certificates);
         foreach (var (name, content) in await CertificatesOfAll.Value)
             await File.WriteAllBytesAsync(Path.Combine(cluster.Certificates, name), content);
         cluster._made = members;
-        cluster.Members = ServerProcess.Cluster(Checkout.Server, cluster._folder.Path, members, "https", name => [.. cluster.TlsFlags(name), .. further]);
+        cluster.Members = ServerProcess.Cluster(Checkout.Server, cluster._folder.Path, members, "https", name => [.. cluster.TlsFlags(name), .. further(name)]);
         foreach (var member in cluster.Members)
             member.Start();
         foreach (var member in cluster.Members)

@@ -39,7 +39,7 @@ public sealed class GatewayTlsTests
         health.StatusCode.Should().Be(HttpStatusCode.OK);
     }
 
-    private static HttpClient Client(TlsCluster cluster)
+    internal static HttpClient Client(TlsCluster cluster)
     {
         var tls = cluster.ClientTls();
         // The handler owns both for as long as the test lives.
@@ -60,7 +60,7 @@ public sealed class GatewayTlsTests
         return new HttpClient(handler);
     }
 
-    private static async Task<(HttpStatusCode Status, string Body)> PostAsync(HttpClient http, ServerProcess member, string path, string body)
+    internal static async Task<(HttpStatusCode Status, string Body)> PostAsync(HttpClient http, ServerProcess member, string path, string body)
     {
         using var content = new StringContent(body);
         using var response = await http.PostAsync(new Uri($"https://{member.Endpoint}{path}"), content);

@@ -39,7 +39,7 @@ internal sealed class ConfigFile
     /// <summary>Null when the file sets nothing.</summary>
     private ConfigNode? Load()
     {
-        var text = ConfigFileText.Read(_path);
+        var text = ConfigFileText.Read(_path, "--config-file");
         // The parser stops at a zero byte without an error. After a crash of the machine, files can end in zero bytes.
         if (text.IndexOf('\0', StringComparison.Ordinal) is >= 0 and var zero)
             throw Refusal(text[..zero].ReplaceLineEndings("\n").Split('\n').Length, "a zero byte: the file is damaged or is not a text file");

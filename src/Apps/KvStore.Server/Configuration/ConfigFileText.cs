@@ -12,11 +12,11 @@ internal static class ConfigFileText
     private const int BytesMax = 1 << 20;
 
     /// <exception cref="ConfigurationException">The file cannot be read, or is too large.</exception>
-    public static string Read(string path)
+    public static string Read(string path, string flag)
     {
         try
         {
-            var bytes = ReadBytes(path);
+            var bytes = ReadBytes(path, flag);
             using var reader = new StreamReader(new MemoryStream(bytes), WithoutMark(bytes), detectEncodingFromByteOrderMarks: true);
             return reader.ReadToEnd();
         }
@@ -31,12 +31,12 @@ internal static class ConfigFileText
     }
 
     /// <summary>Reads without asking for the length, because the file may be a pipe.</summary>
-    private static byte[] ReadBytes(string path)
+    private static byte[] ReadBytes(string path, string flag)
     {
         using var file = File.OpenRead(path);
         var bytes = new byte[BytesMax + 1];
         var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"--config-file: {path} is larger than {BytesMax} bytes");
+        return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes");
     }
 
     /// <summary>Without a byte-order mark, zero bytes show the encoding, because the first character is ASCII.</summary>

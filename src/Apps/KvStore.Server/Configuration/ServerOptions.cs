@@ -19,6 +19,7 @@ internal sealed record ServerOptions(Settings Settings)
     private static readonly FlagGroup Tls = Flags.Group("TLS");
     private static readonly FlagGroup Users = Flags.Group("Users and access");
     private static readonly FlagGroup Logging = Flags.Group("Logging, metrics and tracing");
+    private static readonly FlagGroup Auditing = Flags.Group("Audit trail");
     private static readonly FlagGroup Limits = Flags.Group("Storage and limits");
 
     public static readonly ServerFlag<string> NameFlag = Member.Text("name", "default", "Human-readable name of this member.");
@@ -243,6 +244,16 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<long> DistributedTracingSamplingRateFlag = Logging.Int("distributed-tracing-sampling-rate", "0", "Calls to trace per million, 0 to 1000000. If the caller sends its own trace, its choice applies.");
     /// <summary>Null: do not send traces.</summary>
     public required TracingSettings? Tracing { get; init; }
+
+    public static readonly ServerFlag<string> AuditLogFlag = Auditing.Text("audit-log", "", "Write one JSON line to this file for each call that changes something. Empty: off.");
+    public static readonly ServerFlag<string> AuditPolicyFileFlag = Auditing.Text("audit-policy-file", "", "YAML file with the prefixes whose reads and watches are recorded too.");
+    public static readonly ServerFlag<string> AuditLogOnFailureFlag = Auditing.Text("audit-log-on-failure", "drop", "If the audit log's disk is full or slow: drop (serve calls, and count lost lines) or refuse (refuse audited calls).");
+    public static readonly ServerFlag<long> AuditLogMaxSizeFlag = Auditing.Int("audit-log-maxsize", "100", "Rotate the audit log at this size, in megabytes.");
+    public static readonly ServerFlag<long> AuditLogMaxBackupFlag = Auditing.Int("audit-log-maxbackup", "10", "Maximum number of rotated audit logs. 0: keep all.");
+    public static readonly ServerFlag<long> AuditLogMaxAgeFlag = Auditing.Int("audit-log-maxage", "0", "Maximum age of rotated audit logs, in days. 0: no maximum.");
+    public static readonly ServerFlag<bool> AuditLogCompressFlag = Auditing.Bool("audit-log-compress", "false", "Compress rotated audit logs with gzip.");
+    /// <summary>Null: the audit trail is off.</summary>
+    public required AuditSettings? Audit { get; init; }
 
     public static readonly ServerFlag<bool> EnableGrpcGatewayFlag = Member.Bool("enable-grpc-gateway", "true", "Serve the JSON API under /v3.");
     public bool ServesJson { get; } = Settings.Get(EnableGrpcGatewayFlag);

@@ -105,6 +105,7 @@ internal static class ServerOptionsReader
             LogsForPeople = ReadChoice(settings, LogFormatFlag, "json", "console") == "console",
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
+            Audit = AuditSettings.Read(settings, logOutputs),
             Memory = MemoryBudget.Of(settings.Get(MemoryBytesFlag), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
         };
     }

@@ -27,14 +27,14 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
 
-    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, EtcdServices services, KvNode node, MetricsExposition metrics, CancellationToken stopping)
+    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, EtcdServices services, KvNode node, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
     {
         _options = options;
         _logger = logger;
         _sockets = sockets;
         _descriptors = descriptors;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
-        _middleware = new GrpcMiddleware(services.Table, new GrpcMiddlewareOptions
+        var middleware = new GrpcMiddlewareOptions
         {
             ReceiveBytesMax = options.RequestBytesMax + NodeSetup.ReceiveSlackBytes,
             Stopping = stopping,
@@ -50,7 +50,8 @@ internal sealed class ClientListeners : IAsyncDisposable
                 metrics.Slow.OnFinished(call, status);
             },
             OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
-        });
+        };
+        _middleware = new GrpcMiddleware(services.Table, audit?.Observe(middleware) ?? middleware);
         _http = new HttpEndpoints(services, () => metrics.Write(services, calls, _middleware, node.Status), () => DebugVariables.Describe(node.Status), options.ServesJson ? new JsonGateway(_middleware) : null, _middleware.Options.Answers);
         _access = new AccessControl(
             options.HostNames, options.CorsOrigins, () => options.ServesJson && options.ClientTls.ClientCertificateDemanded && node.Auth.IsEnabled);

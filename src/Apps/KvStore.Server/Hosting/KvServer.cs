@@ -43,6 +43,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
     private readonly QuorumLog _quorum;
+    private AuditLog? _audit;
     private KvNode? _node;
     private PeerNetwork? _network;
     private EtcdServices? _services;
@@ -121,6 +122,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (_network is not null)
             await _network.DisposeAsync().ConfigureAwait(false);
         _lanes.Dispose();
+        _audit?.Dispose();
         _node?.Dispose();
         _space?.Dispose();
         _services?.Dispose();
@@ -148,7 +150,12 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
+<<<<<<< HEAD
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
+=======
+        _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _logger) : null;
+        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied };
+>>>>>>> b8cf23cb (server: write the audit trail with --audit-log)
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
         if (_options.Maintenance.ForcesNewCluster)
@@ -156,7 +163,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (_options.QuotaBytes < 0)
             _logger.Info("disabled backend quota", ("quota-size-bytes", _options.QuotaBytes));
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, _descriptors.StoreFiles, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _metrics, OnReadFailed, _clock, stop).ConfigureAwait(false);
+        _node = await NodeSetup.StartAsync(_options, _descriptors.StoreFiles, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, stop).ConfigureAwait(false);
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
@@ -165,7 +172,7 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
-        _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, _apiOptions, _auth.Security);
+        _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, _apiOptions with { Audit = _audit?.Trail }, _auth.Security);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
 
@@ -173,7 +180,7 @@ internal sealed class KvServer : IAsyncDisposable
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
-        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _metrics, _stopping.Token);
+        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _audit?.Trail, _metrics, _stopping.Token);
         await _clientListeners.ShowMetricsAsync().ConfigureAwait(false);
         var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
         await maintenance.CheckAsync(stop).ConfigureAwait(false);

@@ -18,7 +18,7 @@ internal static class NodeSetup
 
     public static async Task<KvNode> StartAsync(
         ServerOptions options, int storeFiles, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
-        MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, CancellationToken stop)
+        AuditTrail? audit, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, CancellationToken stop)
     {
         var platform = new NodePlatform
         {
@@ -35,6 +35,7 @@ internal static class NodeSetup
             Replies = calls,
             Trace = trace,
             OnClusterFacts = new ClusterLog(logger).OnFacts,
+            OnApplied = audit is null ? null : audit.OnApplied,
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };

@@ -48,6 +48,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>Set when the certificate files have been read.</summary>
     public CertificateExpiry? Certificates { get; set; }
 
+    /// <summary>Set before the node starts; null without --audit-log.</summary>
+    public AuditLog? Audit { get; set; }
+
     /// <summary>Set when the peer transport exists.</summary>
     public PeerNetwork? Network { get; set; }
 
@@ -92,6 +95,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
             text.Only(name, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
+        (Audit?.Counts ?? default).WriteTo(text);
         Peers.WriteTo(text, status, Network?.Counters ?? []);
         text.Family("etcd_server_feature_enabled");
         foreach (var gate in FeatureGates.All)

@@ -150,6 +150,11 @@ public static class MetricTable
         new("kvstore_limit_max", Gauge, "Keys, bytes or writes per second that the limit of a prefix allows."),
         new("kvstore_limit_used", Gauge, "Keys or bytes that a limited prefix holds."),
         new("kvstore_limit_refused_total", Counter, "Calls to this member that the limit of a prefix has refused."),
+        new("kvstore_audit_lines_written_total", Counter, "Lines written to the audit log."),
+        new("kvstore_audit_lines_dropped_total", Counter, "Lines of the audit log that were dropped because its queue was full."),
+        new("kvstore_audit_calls_refused_total", Counter, "Calls that were refused because the audit log was behind."),
+        new("kvstore_audit_queued_bytes", Gauge, "Size of the lines that wait for the audit log."),
+        new("kvstore_audit_behind", Gauge, "1 while the audit log cannot be written or is too slow, otherwise 0."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];

@@ -1,0 +1,134 @@
+using KvStore.Api;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// The file of --audit-log, with its rotation. It is opened for each write. So an operator can move, empty or delete it on a full disk:
+/// the space is free at once, and no line goes to a file that is gone.
+/// </summary>
+internal sealed class AuditFile : IAuditFile
+{
+    private readonly string _path;
+    private readonly LogRotation _rotation;
+    private readonly OldLogFiles _old;
+    private readonly ILogger _logger;
+    private bool _appendFails;
+    private bool _syncFails;
+    private bool _rotationFails;
+
+    /// <exception cref="StartException">The file cannot be created or written.</exception>
+    public AuditFile(string path, LogRotation rotation, TimeProvider time, ILogger logger)
+    {
+        _path = Path.GetFullPath(path);
+        _rotation = rotation;
+        _logger = logger;
+        try
+        {
+            using var file = Open();
+            // This fails for pipes and devices, from which a partly written line could not be removed.
+            file.SetLength(file.Length);
+            // Rotation must move the file, not a link to it.
+            _path = File.ResolveLinkTarget(_path, returnFinalTarget: true)?.FullName ?? _path;
+        }
+        catch (Exception failure) when (IsOfFile(failure))
+        {
+            var cause = failure is DirectoryNotFoundException ? "its directory does not exist" : Directory.Exists(_path) ? "it is a directory" : failure.Message.TrimEnd('.');
+            throw new StartException($"--audit-log: cannot write {_path}: {cause}; name a regular file in a writable directory (with systemd: in /var/log/kvstore)");
+        }
+
+        _old = new OldLogFiles(_path, rotation, time);
+    }
+
+    /// <summary>Completes when the old files are compressed and deleted.</summary>
+    public Task Tidied => _old.Tidied;
+
+    public void Append(ReadOnlySpan<byte> lines)
+    {
+        try
+        {
+            if (new FileInfo(_path) is { Exists: true, Length: > 0 and var bytes } && bytes + lines.Length > _rotation.FileBytesMax)
+                Rotate();
+            using var file = Open();
+            AppendWhole(file, lines);
+        }
+        catch (Exception failure) when (IsOfFile(failure))
+        {
+            throw Failed(ref _appendFails, failure);
+        }
+
+        Succeeded(ref _appendFails);
+    }
+
+    public void Sync()
+    {
+        try
+        {
+            using var file = Open();
+            file.Flush(flushToDisk: true);
+        }
+        catch (Exception failure) when (IsOfFile(failure))
+        {
+            throw Failed(ref _syncFails, failure);
+        }
+
+        Succeeded(ref _syncFails);
+    }
+
+    /// <summary>Appends all lines or none. A line that a crash left unfinished is ended first, so that it does not spoil the next one.</summary>
+    internal static void AppendWhole(Stream file, ReadOnlySpan<byte> lines)
+    {
+        var before = file.Length;
+        file.Position = Math.Max(before - 1, 0);
+        try
+        {
+            if (file.ReadByte() is not (-1 or '\n'))
+                file.Write("\n"u8);
+            file.Write(lines);
+        }
+        catch
+        {
+            file.SetLength(before);
+            throw;
+        }
+    }
+
+    private FileStream Open() => new(_path, LogFile.Private(FileMode.OpenOrCreate, FileAccess.ReadWrite));
+
+    private void Rotate()
+    {
+        try
+        {
+            if (!_rotationFails)
+                Sync();
+            File.Move(_path, _old.NextName());
+            _old.BeginTidying();
+            _rotationFails = false;
+        }
+        catch (Exception failure) when (IsOfFile(failure))
+        {
+            // A file that is too large is better than lost lines.
+            if (!_rotationFails)
+                _logger.Warn("cannot rotate the audit log; it keeps growing", ("path", _path), ("error", failure.Message));
+            _rotationFails = true;
+        }
+    }
+
+    private IOException Failed(ref bool fails, Exception failure)
+    {
+        if (!fails)
+            _logger.Fail(null, "cannot write the audit log; check its disk and directory", ("path", _path), ("error", failure.Message));
+        fails = true;
+        return new IOException(failure.Message, failure);
+    }
+
+    private void Succeeded(ref bool fails)
+    {
+        if (fails)
+            _logger.Info("writing the audit log again", ("path", _path));
+        fails = false;
+    }
+
+    // .NET reports EFBIG as an argument out of range, and a pipe as not supported.
+    private static bool IsOfFile(Exception failure) => failure is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException or NotSupportedException;
+}

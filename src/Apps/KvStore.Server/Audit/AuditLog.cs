@@ -1,0 +1,30 @@
+using KvStore.Api;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>The audit trail of a member, with its queue and file. Dispose it after the listeners and lanes, which add lines.</summary>
+internal sealed class AuditLog : IDisposable
+{
+    private readonly AuditQueue _queue;
+    private readonly ILogger _logger;
+
+    public AuditLog(AuditSettings settings, string member, ILogger logger)
+    {
+        var options = new AuditOptions { Member = member, Policy = settings.Policy, RefusesCalls = settings.RefusesCalls, Time = TimeProvider.System };
+        _queue = new AuditQueue(options, new AuditFile(settings.File, settings.Rotation, options.Time, logger));
+        _logger = logger;
+        Trail = new AuditTrail(options, _queue);
+    }
+
+    public AuditTrail Trail { get; }
+
+    public AuditCounts Counts => _queue.Counts;
+
+    public void Dispose()
+    {
+        _queue.Dispose();
+        if (Counts is { QueuedBytes: > 0 } counts)
+            _logger.Fail(null, "could not write the last lines of the audit log; they are lost", ("lost-bytes", counts.QueuedBytes), ("dropped-lines", counts.Dropped));
+    }
+}

@@ -1,0 +1,46 @@
+using KvStore.Api;
+using static KvStore.Server.ServerOptions;
+
+namespace KvStore.Server;
+
+/// <summary>The settings of --audit-log.</summary>
+internal sealed record AuditSettings(string File, AuditPolicy Policy, bool RefusesCalls, LogRotation Rotation)
+{
+    /// <summary>For megabytes, files and days. It is above any useful value, and keeps sizes and times from overflowing.</summary>
+    private const int NumberMax = 1_000_000;
+
+    /// <summary>Null: the audit trail is off.</summary>
+    public static AuditSettings? Read(Settings settings, IReadOnlyList<string> logOutputs)
+    {
+        var (file, policy) = (settings.Get(AuditLogFlag), settings.Get(AuditPolicyFileFlag));
+        var refusesCalls = settings.Word(AuditLogOnFailureFlag) switch
+        {
+            "drop" => false,
+            "refuse" => true,
+            _ => throw settings.Invalid(AuditLogOnFailureFlag, "expected drop or refuse"),
+        };
+        var rotation = new LogRotation
+        {
+            FileBytesMax = Number(settings, AuditLogMaxSizeFlag, least: 1) * 1024L * 1024,
+            BackupsMax = Number(settings, AuditLogMaxBackupFlag, least: 0),
+            AgeDaysMax = Number(settings, AuditLogMaxAgeFlag, least: 0),
+            Compresses = settings.Get(AuditLogCompressFlag),
+        };
+        if (file.Length == 0)
+        {
+            // An operator who sets one of these believes that calls are recorded.
+            var flag = policy.Length > 0 ? AuditPolicyFileFlag : refusesCalls ? AuditLogOnFailureFlag : null;
+            return flag is null ? null : throw new ConfigurationException($"--{flag.Name} has no effect without --audit-log; set both or neither") { Setting = flag.Name };
+        }
+
+        if (file == "-" || !LogOutput.IsFile(file) || file.Contains('\0', StringComparison.Ordinal))
+            throw settings.Invalid(AuditLogFlag, "expected the path of a file");
+        if (logOutputs.Append(policy).Any(other => other.Length > 0 && Path.GetFullPath(other) == Path.GetFullPath(file)))
+            throw settings.Invalid(AuditLogFlag, "--log-outputs or --audit-policy-file names the same file; choose another");
+        return new AuditSettings(file, policy.Length == 0 ? AuditPolicy.NoReads : AuditPolicyFile.Read(policy), refusesCalls, rotation);
+    }
+
+    private static int Number(Settings settings, ServerFlag<long> flag, int least) => settings.Get(flag) is <= NumberMax and var number && number >= least
+        ? (int)number
+        : throw settings.Invalid(flag, FormattableString.Invariant($"expected {least} to {NumberMax}"));
+}

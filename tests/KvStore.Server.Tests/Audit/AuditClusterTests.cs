@@ -1,0 +1,229 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// Two users per member make random calls, and give up on some. A lease expires, and the leadership moves. Then the three trails are
+/// compared with the history from a watch. A user's name begins with that of its member, and each value names its writer.
+/// </summary>
+public sealed class AuditClusterTests
+{
+    private const string Secret = "canary-";
+    private const string Expiring = "expiring";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly int Seed = Setting("KVSTORE_SEED", 1);
+    private static readonly int Calls = Setting("KVSTORE_AUDIT", 80);
+
+    /// <summary>The users of acknowledged deletes, by revision.</summary>
+    private readonly ConcurrentDictionary<long, string> _deleters = new();
+
+    [Fact]
+    public async Task RandomRun_LeavesEveryChangeOnceAndInOrder_OnTheMemberThatTookTheCall()
+    {
+        using var folder = new TestFolder();
+        using var cluster = await TlsCluster.StartAsync(3, name => ["--audit-log", folder.Combine(name), "--bcrypt-cost", "4"]);
+        using var first = cluster.Connect(cluster.Members[0]);
+        using var http = GatewayTlsTests.Client(cluster);
+        await GatewayTlsTests.PostAsync(http, cluster.Members[1], "/v3/lock/unlock", """{"key":"YQ=="}""");
+        var users = cluster.Members.SelectMany(member => "ab".Select(letter => (Member: member, Name: member.Name + letter))).ToList();
+        await AddUsersAsync(first, [.. users.Select(user => user.Name), "root", "client"]);
+        await PutExpiringKeyAsync(first);
+
+        await Task.WhenAll([.. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((Seed * 10) + i))), MoveLeaderAsync(cluster)]);
+        var history = await HistoryAsync(first);
+        foreach (var member in cluster.Members)
+        {
+            // After a linearizable read, the member has applied the whole history.
+            using var channel = cluster.Connect(member);
+            await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
+        }
+
+        await Task.WhenAll(cluster.Members.Select(member => member.TerminateAsync()));
+        var lines = cluster.Members.SelectMany(member => ReadTrail(folder.Combine(member.Name), member.Name)).ToList();
+        TestContext.Current.TestOutputHelper!.WriteLine($"seed {Seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended");
+        // A call that was given up may still be applied after the history was read.
+        var changes = lines.Where(line => line["changed"] is not null && Revision(line) <= history.Keys.Max()).OrderBy(line => (long)line["index"]!).ToList();
+        changes.Select(Revision).Should().Equal(history.Keys);
+        foreach (var line in changes)
+            AssertMatches(line, history[Revision(line)]);
+        AssertCaller(lines.Should().ContainSingle(line => Text(line, "via") == "/v3/lock/unlock" && line["resolves"] == null).Which, "m2");
+    }
+
+    private static List<JsonNode> ReadTrail(string path, string member)
+    {
+        File.ReadAllText(path).Should().NotContain(Secret);
+        var lines = File.ReadLines(path).Select(line => JsonNode.Parse(line)!).ToList();
+        Texts(lines, "member").Distinct().Should().Equal(member);
+        Texts(lines, "event").Should().Equal("start", "stop");
+        lines.Select(line => (long?)line["index"]).OfType<long>().Should().BeInAscendingOrder().And.OnlyHaveUniqueItems();
+        Texts(lines, "resolves").Except(Texts(lines, "pending")).Should().BeEmpty();
+        return lines;
+    }
+
+    private void AssertMatches(JsonNode line, List<Event> events)
+    {
+        var puts = events.Where(change => change.Type == Event.Types.EventType.Put).ToList();
+        var written = Text(line, "method") == "KV/Put" ? [line] : Items(line, "operations").Where(op => Text(op, "op") == "Put");
+        written.Select(KeyOf).Should().Equal(puts.Select(put => put.Kv.Key));
+        Items(line, "deleted").Select(KeyOf).Should().Equal(events.Except(puts).Select(delete => delete.Kv.Key));
+        ((int)line["changed"]!, Text(line, "result")).Should().Be((events.Count, "OK"));
+        if (events[0].Kv.Key == Bytes(Expiring))
+        {
+            (Text(line, "method"), Text(line, "user")).Should().Be(puts.Count > 0 ? ("KV/Put", "client") : ("Auto/LeaseExpiry", null));
+            return;
+        }
+
+        var user = Text(line, "user")!;
+        AssertCaller(line, member: user[..^1]);
+        puts.Should().NotContain(put => put.Kv.Value != Bytes(Secret + user));
+        if (_deleters.TryGetValue(Revision(line), out var deleter))
+            user.Should().Be(deleter);
+    }
+
+    private static void AssertCaller(JsonNode line, string member)
+    {
+        (Text(line, "member"), Text(line, "certificate")).Should().Be((member, "client"));
+        Text(line, "address").Should().StartWith("127.0.0.1:");
+    }
+
+    private async Task RunAsync(TlsCluster cluster, ServerProcess member, string user, Random random)
+    {
+        using var channel = cluster.Connect(member);
+        var login = await RepeatAsync(channel, "Auth/Authenticate", new AuthenticateRequest { Name = user, Password = Secret });
+        var headers = new Metadata { { "token", AuthenticateResponse.Parser.ParseFrom(login.Span).Token } };
+        var (answered, failures) = (0, 0);
+        while (answered < Calls)
+        {
+            var (method, request) = Draw(random, Bytes(Secret + user));
+            var timeout = random.Next(5) == 0 ? TimeSpan.FromMilliseconds(random.Next(1, 8)) : TimeSpan.FromSeconds(2);
+            try
+            {
+                var answer = await channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Headers = headers, Timeout = timeout });
+                if (request is DeleteRangeRequest && DeleteRangeResponse.Parser.ParseFrom(answer.Span) is { Deleted: > 0 } deleted)
+                    _deleters[deleted.Header.Revision] = user;
+                (answered, failures) = (answered + 1, 0);
+            }
+            catch (GrpcException) when (++failures < 100)
+            {
+                // The history tells whether the call took effect.
+                await Task.Delay(10 * (failures - 1));
+            }
+        }
+    }
+
+    private static (string Method, IMessage Request) Draw(Random random, ByteString value)
+    {
+        // Half of the keys are not UTF-8.
+        ByteString Key() => ByteString.CopyFrom((byte)'k', (byte)(16 * random.Next(16)));
+        PutRequest Put() => new() { Key = Key(), Value = value, Lease = Math.Max(random.Next(-3, 3), 0) };
+        DeleteRangeRequest Delete() => new() { Key = Key(), RangeEnd = random.Next(2) == 0 ? Key() : ByteString.Empty };
+        TxnRequest Txn(bool nests) => new()
+        {
+            Compare = { new Compare { Key = Key(), Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = value } },
+            Success = { new RequestOp { RequestPut = Put() }, new RequestOp { RequestDeleteRange = Delete() } },
+            Failure = { nests ? new RequestOp { RequestTxn = Txn(nests: false) } : new RequestOp { RequestPut = Put() } },
+        };
+        return random.Next(10) switch
+        {
+            < 4 => ("KV/Put", Put()),
+            < 7 => ("KV/Txn", Txn(nests: true)),
+            7 => ("KV/DeleteRange", Delete()),
+            8 => ("Lease/LeaseGrant", new LeaseGrantRequest { ID = random.Next(1, 3), TTL = 3600 }),
+            _ => ("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = random.Next(1, 3) }),
+        };
+    }
+
+    private static async Task AddUsersAsync(GrpcChannel channel, string[] users)
+    {
+        foreach (var user in users)
+        {
+            await RepeatAsync(channel, "Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = Secret });
+            await RepeatAsync(channel, "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = "root" });
+        }
+
+        await RepeatAsync(channel, "Auth/AuthEnable", new AuthEnableRequest());
+    }
+
+    private static async Task PutExpiringKeyAsync(GrpcChannel channel)
+    {
+        // On a busy machine, the lease may expire before the put.
+        var lease = 100;
+        do
+            await RepeatAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = ++lease, TTL = 1 });
+        while ((await RepeatAsync(channel, "KV/Put", new PutRequest { Key = Bytes(Expiring), Lease = lease })).IsEmpty);
+    }
+
+    private static async Task MoveLeaderAsync(TlsCluster cluster)
+    {
+        foreach (var member in cluster.Members)
+        {
+            using var channel = cluster.Connect(member);
+            var list = MemberListResponse.Parser.ParseFrom((await RepeatAsync(channel, "Cluster/MemberList", new MemberListRequest())).Span);
+            await RepeatAsync(channel, "Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = list.Members.First(other => other.ID != list.Header.MemberId).ID });
+        }
+    }
+
+    /// <summary>All events up to the current revision, and at least up to the expiry.</summary>
+    private static async Task<SortedDictionary<long, List<Event>>> HistoryAsync(GrpcChannel channel)
+    {
+        var now = RangeResponse.Parser.ParseFrom((await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes(Expiring) })).Span);
+        var (last, awaitsExpiry) = (now.Header.Revision, now.Count > 0);
+        using var watch = channel.OpenStream("/etcdserverpb.Watch/Watch", new CallOptions { Timeout = Patience });
+        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("\0"), RangeEnd = Bytes("\0"), StartRevision = 1 } }.ToByteArray());
+        var history = new SortedDictionary<long, List<Event>>();
+        while (awaitsExpiry || !history.ContainsKey(last))
+        {
+            (await watch.MoveNextAsync()).Should().BeTrue();
+            foreach (var events in WatchResponse.Parser.ParseFrom(watch.Current.Span).Events.GroupBy(change => change.Kv.ModRevision))
+            {
+                history.Add(events.Key, [.. events]);
+                awaitsExpiry &= events.Key <= last || events.First().Kv.Key != Bytes(Expiring);
+            }
+        }
+
+        return history;
+    }
+
+    /// <summary>Repeats a call that an election has failed. The answer is empty for "exists", "not found" and "not leader".</summary>
+    private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Timeout = Patience });
+            }
+            catch (GrpcException refused) when (refused.Code is StatusCode.FailedPrecondition or StatusCode.NotFound)
+            {
+                return default;
+            }
+            catch (GrpcException) when (attempt < 20)
+            {
+                await Task.Delay(100 * attempt);
+            }
+        }
+    }
+
+    private static long Revision(JsonNode line) => (long)line["revision"]!;
+
+    private static string? Text(JsonNode line, string field) => (string?)line[field];
+
+    private static IEnumerable<string> Texts(List<JsonNode> lines, string field) => lines.Select(line => Text(line, field)).OfType<string>();
+
+    private static IEnumerable<JsonNode> Items(JsonNode line, string list) => line[list]?.AsArray().OfType<JsonNode>() ?? [];
+
+    private static ByteString KeyOf(JsonNode item) => Text(item, "key") is { } key ? Bytes(key) : ByteString.FromBase64(Text(item, "key_base64"));
+
+    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+
+    private static int Setting(string name, int standard) => int.TryParse(Environment.GetEnvironmentVariable(name), CultureInfo.InvariantCulture, out var value) ? value : standard;
+}

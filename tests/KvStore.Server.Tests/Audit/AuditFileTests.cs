@@ -1,0 +1,88 @@
+using System.Runtime.Versioning;
+using System.Text;
+using KvStore.Testing;
+using Serilog.Core;
+
+namespace KvStore.Server.Tests;
+
+public sealed class AuditFileTests : IDisposable
+{
+    private readonly TestFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    [UnsupportedOSPlatform("windows")]
+    public async Task Rotation_KeepsTheNewestFiles_ForTheOwnerOnly()
+    {
+        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 5, BackupsMax = 2 }, new SteppingTime(), Logger.None);
+        foreach (var letter in "abcdefg")
+            file.Append([(byte)letter, (byte)'\n']);
+        await file.Tidied;
+        var files = Directory.GetFiles(_folder.Path).Order(StringComparer.Ordinal).ToList();
+        files.Select(File.ReadAllText).Should().Equal("c\nd\n", "e\nf\n", "g\n");
+        files.Select(File.GetUnixFileMode).Distinct().Should().Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+    }
+
+    [Theory]
+    [InlineData("", "")]
+    [InlineData("old\n", "old\n")]
+    [InlineData("torn", "torn\n")]
+    public void DiskThatFillsAtAnyByte_LeavesNoPartOfALine(string before, string kept)
+    {
+        var whole = kept + "one\ntwo\n";
+        for (var room = before.Length; room < whole.Length; room++)
+        {
+            using var disk = new SmallDisk { Room = room };
+            disk.Write(Encoding.UTF8.GetBytes(before).AsSpan());
+            Invoking(() => AuditFile.AppendWhole(disk, "one\ntwo\n"u8)).Should().Throw<IOException>();
+            Encoding.UTF8.GetString(disk.ToArray()).Should().Be(before);
+            disk.Room = whole.Length;
+            AuditFile.AppendWhole(disk, "one\ntwo\n"u8);
+            Encoding.UTF8.GetString(disk.ToArray()).Should().Be(whole);
+        }
+    }
+
+    [Fact]
+    public void DeletedDirectory_IsLoggedOnce_AndTheFileComesBackWithIt()
+    {
+        var lines = new LoggedLines();
+        using var logger = lines.CreateLogger();
+        var directory = Directory.CreateDirectory(_folder.Combine("logs"));
+        var file = new AuditFile(_folder.Combine("logs/audit.log"), new LogRotation(), TimeProvider.System, logger);
+        directory.Delete(recursive: true);
+        for (var i = 0; i < 3; i++)
+            Invoking(() => file.Append("a\n"u8)).Should().Throw<IOException>();
+        lines.Take().Should().ContainSingle().Which.Should().Contain("cannot write the audit log");
+        directory.Create();
+        file.Append("a\n"u8);
+        lines.Take().Should().ContainSingle().Which.Should().Contain("writing the audit log again");
+        File.ReadAllText(_folder.Combine("logs/audit.log")).Should().Be("a\n");
+    }
+
+    [Theory]
+    [InlineData("missing/audit.log", "its directory does not exist")]
+    [InlineData("", "it is a directory")]
+    [InlineData("/dev/null", "name a regular file")]
+    public void BadPath_StopsTheStart(string name, string cause) =>
+        Invoking(() => new AuditFile(_folder.Combine(name), new LogRotation(), TimeProvider.System, Logger.None))
+            .Should().Throw<StartException>().WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");
+
+    private sealed class SteppingTime : TimeProvider
+    {
+        private long _seconds;
+
+        public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeSeconds(Interlocked.Increment(ref _seconds));
+    }
+
+    private sealed class SmallDisk : MemoryStream
+    {
+        public int Room { get; set; }
+
+        public override void Write(ReadOnlySpan<byte> buffer)
+        {
+            foreach (var each in buffer)
+                WriteByte(Length < Room ? each : throw new IOException("No space left on device"));
+        }
+    }
+}
