@@ -31,7 +31,7 @@ internal sealed class ApplyTimes(TimeProvider time)
     public void WriteTo(PrometheusText text)
     {
         text.Family(Family);
-        foreach (var (_, times) in _times.OrderBy(entry => entry.Key))
+        foreach (var (_, times) in _times.ToArray().OrderBy(entry => entry.Key))
             times.WriteTo(text);
     }
 

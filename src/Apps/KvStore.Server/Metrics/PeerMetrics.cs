@@ -41,11 +41,12 @@ internal sealed class PeerMetrics
         foreach (var peer in others)
             text.Sample("etcd_network_active_peers", Pair(peer), _connected.Keys.Any(connection => connection.Peer == peer) ? 1 : 0);
         text.Family("etcd_network_disconnected_peers_total");
-        foreach (var (peer, count) in _disconnections.OrderBy(entry => entry.Key.Value))
+        // Only the dictionary's own ToArray is atomic. OrderBy alone throws if an entry is added while it copies.
+        foreach (var (peer, count) in _disconnections.ToArray().OrderBy(entry => entry.Key.Value))
             text.Sample("etcd_network_disconnected_peers_total", Pair(peer), count);
         WriteCounters(text, [.. counters.OrderBy(peer => peer.Member.Value)]);
         text.Family("etcd_network_peer_round_trip_time_seconds");
-        foreach (var (_, times) in _roundTrips.OrderBy(entry => entry.Key.Value))
+        foreach (var (_, times) in _roundTrips.ToArray().OrderBy(entry => entry.Key.Value))
             times.WriteTo(text);
     }
 

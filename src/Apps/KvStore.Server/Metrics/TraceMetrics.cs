@@ -124,7 +124,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
 
     private static void Write(PrometheusText text, string name, ConcurrentDictionary<MemberId, Transfers> all)
     {
-        var transfers = all.OrderBy(entry => entry.Key.Value).Select(entry => entry.Value).ToArray();
+        var transfers = all.ToArray().OrderBy(entry => entry.Key.Value).Select(entry => entry.Value).ToArray();
         text.Family(name + "_inflights_total");
         foreach (var transfer in transfers)
             text.Sample(name + "_inflights_total", transfer.Label, transfer.InFlight);

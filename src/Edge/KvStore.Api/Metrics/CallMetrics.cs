@@ -87,7 +87,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     public void WriteTo(PrometheusText text, GrpcMiddleware middleware)
     {
         text.Family("etcd_server_client_requests_total");
-        foreach (var (version, counts) in _byVersion.OrderBy(entry => entry.Key, StringComparer.Ordinal).Append(new(Unknown, _unknown)))
+        foreach (var (version, counts) in _byVersion.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal).Append(new(Unknown, _unknown)))
         {
             var label = PrometheusText.Label("client_api_version", version);
             text.Sample("etcd_server_client_requests_total", $"{label},type=\"unary\"", Interlocked.Read(ref counts[0]));
@@ -107,7 +107,7 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
         _ranges.Failed.WriteTo(text);
         _ranges.Done.WriteTo(text);
         text.Family("etcd_network_server_stream_failures_total");
-        foreach (var (api, count) in _streamFailures.OrderBy(entry => entry.Key, StringComparer.Ordinal))
+        foreach (var (api, count) in _streamFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal))
             text.Sample("etcd_network_server_stream_failures_total", $"API=\"{api}\",Type=\"receive\"", count);
         if (!measuresTime)
             return;

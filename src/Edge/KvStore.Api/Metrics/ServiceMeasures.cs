@@ -66,7 +66,7 @@ internal sealed class ServiceMeasures
         foreach (var histogram in new[] { Hash, HashOfRevision, Snapshot, Defragment, SendEvents, SendEachEvent, SendControl, SendProgress })
             histogram.WriteFamilyTo(text);
         text.Family("etcd_server_learner_promote_failures");
-        foreach (var (reason, count) in _promotionFailures.OrderBy(entry => entry.Key, StringComparer.Ordinal))
+        foreach (var (reason, count) in _promotionFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal))
             text.Sample("etcd_server_learner_promote_failures", PrometheusText.Label("Reason", reason), count);
     }
 }
@@ -88,7 +88,7 @@ internal sealed class HealthCounts
     {
         text.Only("etcd_server_health_success", Interlocked.Read(ref _healthy));
         text.Only("etcd_server_health_failures", Interlocked.Read(ref _unhealthy));
-        var checks = _checks.OrderBy(check => check.Key).ToArray();
+        var checks = _checks.ToArray().OrderBy(check => check.Key).ToArray();
         text.Family("etcd_server_healthcheck");
         foreach (var ((type, name), check) in checks)
             text.Sample("etcd_server_healthcheck", $"name=\"{name}\",type=\"{type}\"", check.IsHealthy ? 1 : 0);
