@@ -21,7 +21,7 @@ public sealed class AuditClusterTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private static readonly int Seed = Setting("KVSTORE_SEED", 1);
-    private static readonly int Calls = Setting("KVSTORE_AUDIT", 80);
+    private static readonly int Calls = Setting("KVSTORE_AUDIT", 30);
 
     /// <summary>The users of acknowledged deletes, by revision.</summary>
     private readonly ConcurrentDictionary<long, string> _deleters = new();

@@ -150,12 +150,8 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
-<<<<<<< HEAD
-        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
-=======
         _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _logger) : null;
-        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied };
->>>>>>> b8cf23cb (server: write the audit trail with --audit-log)
+        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
         if (_options.Maintenance.ForcesNewCluster)
