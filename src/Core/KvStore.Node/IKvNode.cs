@@ -32,6 +32,9 @@ public interface IKvNode
     /// <summary>The limits by prefix after the last commit.</summary>
     LimitTable Limits { get; }
 
+    /// <summary>True if <paramref name="table"/> matches all views that were opened since it was read from <see cref="Limits"/> (N-7).</summary>
+    bool IsCurrent(LimitTable table);
+
     WatchStatistics Watch { get; }
 
     /// <summary>The estimated size of the store's files.</summary>

@@ -135,6 +135,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public bool IsCurrent(AuthTable table) => _stores.IsCurrent(table);
 
+    public bool IsCurrent(LimitTable table) => _stores.IsCurrent(table);
+
     public MvccView OpenView() => _stores.Current.Mvcc.OpenView();
 
     public void MergeStore() => _stores.Current.Store.Merge();

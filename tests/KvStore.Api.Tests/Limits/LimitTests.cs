@@ -75,6 +75,39 @@ public sealed class LimitTests : IAsyncLifetime
         (await AcceptedAsync("a/2")).Should().Be(10);
     }
 
+    /// <summary>The put fits before and after the change. Only the keys of one state with the limit of the other would refuse it.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Limit_ChangedDuringTheCheck_RefusesNothingThatFits(bool isRaised)
+    {
+        var member = _host.Member;
+        void Limit(long keys) => member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Keys = keys });
+        void Raise()
+        {
+            Limit(3);
+            member.Apply(CommandKind.Put, Put("a/3"));
+        }
+
+        void Lower()
+        {
+            member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Key("a/1") });
+            Limit(1);
+        }
+
+        Limit(1);
+        member.Apply(CommandKind.Put, Put("a/1"));
+        (await AcceptedAsync("a/2")).Should().Be(0);
+        member.AtNextRead = () =>
+        {
+            Limit(2);
+            member.BeforeNextView = isRaised ? Raise : null;
+            member.AfterNextView = isRaised ? null : Lower;
+        };
+        (await AcceptedAsync("a/2")).Should().Be(10);
+        member.Limits.All[0].Keys.Should().Be(isRaised ? 3 : 1);
+    }
+
     [Fact]
     public async Task Metrics_ShowLimitUseAndRefusals_WithAnEscapedPrefix()
     {

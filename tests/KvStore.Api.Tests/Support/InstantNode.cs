@@ -82,8 +82,12 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public bool IsCurrent(AuthTable table) => ReferenceEquals(_applier.Auth, table);
 
+    public bool IsCurrent(LimitTable table) => ReferenceEquals(_applier.Limits, table);
+
     /// <summary>Runs once before the next view is opened, when the next linearizable read is asked for, or when the next command is proposed.</summary>
     public Action? BeforeNextView { get; set; }
+
+    public Action? AfterNextView { get; set; }
 
     public Action? AtNextRead { get; set; }
 
@@ -103,7 +107,10 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         var before = BeforeNextView;
         BeforeNextView = null;
         before?.Invoke();
-        return _keys.OpenView();
+        var (view, after) = (_keys.OpenView(), AfterNextView);
+        AfterNextView = null;
+        after?.Invoke();
+        return view;
     }
 
     public bool TryPropose(RequestId request, ReadOnlyMemory<byte> command)

@@ -45,6 +45,8 @@ public sealed class SnapshotTests
         cluster.UntilConverged();
         late.Traced.Should().NotContain(traced => traced.Kind == TraceKind.EntryApplied && traced.A == (ulong)StateMachine.CommandKind.LimitSet);
         late.Node!.Limits.All.Should().ContainSingle();
+        late.Node.IsCurrent(late.Node.Limits).Should().BeTrue();
+        late.Node.IsCurrent(StateMachine.LimitTable.Empty).Should().BeFalse();
         foreach (var member in cluster.Members)
             cluster.Await(member, member.Put("limited/2", "v")).Error!.Text.Should().Contain("it would have 24 bytes, the limit is 20");
     }

@@ -9,6 +9,7 @@ namespace KvStore.Node;
 /// N-7: the auth state changes together with the keys that it protects, but readers get the two one after the other. So a new auth
 /// state is announced before its view can be opened, and published afterwards. A reader takes the published auth state, opens its
 /// view, and then checks that no newer auth state was announced. If so, the auth state that it used matches its view.
+/// The same holds for the limits.
 /// </remarks>
 internal sealed class PublishedStore(OpenStore store)
 {
@@ -19,6 +20,8 @@ internal sealed class PublishedStore(OpenStore store)
     private volatile AuthTable _announced = AuthTable.Empty;
 
     private volatile AuthTable _auth = AuthTable.Empty;
+
+    private volatile LimitTable _announcedLimits = LimitTable.Empty;
 
     private volatile LimitTable _limits = LimitTable.Empty;
 
@@ -38,8 +41,14 @@ internal sealed class PublishedStore(OpenStore store)
         return ReferenceEquals(announced, table) || (!announced.IsEnabled && !table.IsEnabled);
     }
 
+    public bool IsCurrent(LimitTable table) => ReferenceEquals(_announcedLimits, table);
+
     /// <summary>Apply lane: call this before readers can open a view of the applier's new state.</summary>
-    public void Announce(Applier applier) => _announced = applier.Auth;
+    public void Announce(Applier applier)
+    {
+        _announced = applier.Auth;
+        _announcedLimits = applier.Limits;
+    }
 
     /// <summary>Apply lane: publishes the store of a snapshot. The counters go on, because a counter that falls looks like a restart.</summary>
     public void Replace(OpenStore next, Applier applier)
@@ -55,7 +64,7 @@ internal sealed class PublishedStore(OpenStore store)
     {
         var writer = _current.Mvcc.Writer;
         _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
-        _announced = applier.Auth;
+        Announce(applier);
         _auth = applier.Auth;
         _limits = applier.Limits;
     }

@@ -49,7 +49,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     /// <summary>
     /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is confirmed as
-    /// for a linearizable read. If users have changed meanwhile, the state machine decides.
+    /// for a linearizable read. If users or limits have changed meanwhile, the state machine decides.
     /// </summary>
     private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(GrpcCall call, AuthTable users, CommandKind kind, ReadOnlyMemory<byte> request)
     {
@@ -61,8 +61,9 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     private EtcdError? SizeRefusal(CommandKind kind, ReadOnlySpan<byte> request)
     {
+        var limits = node.Limits;
         using var view = node.OpenView();
-        return SizeRules.Refusal(view, node.Limits, kind, request);
+        return node.IsCurrent(limits) ? SizeRules.Refusal(view, limits, kind, request) : null;
     }
 
     /// <summary>Counts an error for the limit that caused it, and returns the pause. Other errors have none.</summary>
