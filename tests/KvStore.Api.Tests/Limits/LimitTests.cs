@@ -1,10 +1,12 @@
 using System.Threading.Channels;
 using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Server;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
 using KvStore.StateMachine;
+using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api.Tests;
 
@@ -190,6 +192,38 @@ public sealed class LimitTests : IAsyncLifetime
         refusals.Should().NotContain(static refusal => refusal.IsCompleted);
         ends.ForEach(static end => end());
         (await Task.WhenAll(refusals)).Should().AllBe(error);
+    }
+
+    /// <summary>Otherwise a loop would fill the log with warnings about slow calls. The call is a local one, as from the JSON gateway.</summary>
+    [Fact]
+    public async Task PausedRefusal_IsNoSlowCall_AndKeepsItsRequest()
+    {
+        var delays = new HeldDelays();
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = delays });
+        host.Member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Bytes = 1 });
+        await host.RefusalAsync("KV/Put", Put("a/1"));
+        host.Member.AtNextRead = () => _time.Advance(TimeSpan.FromMilliseconds(3));
+        var finished = new TaskCompletionSource<(TimeSpan, PutRequest, StatusCode)>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var middleware = new GrpcMiddleware(host.Services.Table, new GrpcMiddlewareOptions
+        {
+            Time = _time,
+            OnFinished = (call, status) => finished.SetResult((call.Elapsed, PutRequest.Parser.ParseFrom(call.Request), status.Code)),
+        });
+
+        await using var channel = LocalChannel.Open(middleware, new HeaderDictionary(), timeout: null, new DefaultHttpContext());
+        using var put = new KV.KVClient(channel.Invoker).PutAsync(Put("a/1"));
+        var end = await delays.Ends.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+        _time.Advance(TimeSpan.FromSeconds(1));
+        end();
+        (await finished.Task.WaitAsync(TimeSpan.FromMinutes(1))).Should().Be((TimeSpan.FromMilliseconds(3), Put("a/1"), StatusCode.ResourceExhausted));
+    }
+
+    [Fact]
+    public async Task Lock_InAFullPrefix_NamesTheLimit()
+    {
+        await SetAsync("a/", keys: 1);
+        _host.Member.Apply(CommandKind.Put, Put("a/1"));
+        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", new Protocol.Lock.LockRequest { Name = Key("a/lock") })).Should().StartWith("Unknown: kvstore: key limit exceeded");
     }
 
     /// <summary>How many of ten puts are accepted.</summary>

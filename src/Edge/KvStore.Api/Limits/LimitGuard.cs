@@ -85,10 +85,14 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
             pause = half;
         if (pause <= TimeSpan.Zero)
             return;
-        // Other tenants may share the connection, behind a proxy.
-        call.DetachRequest();
-        if (Interlocked.Add(ref _pausedBytes, bytes) <= options.PausedRefusalBytesMax)
-            await Task.Delay(pause, options.Time, call.CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        Interlocked.Add(ref _pausedBytes, -bytes);
+        try
+        {
+            if (Interlocked.Add(ref _pausedBytes, bytes) <= options.PausedRefusalBytesMax)
+                await call.DelayAnswerAsync(pause, options.Time).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Add(ref _pausedBytes, -bytes);
+        }
     }
 }

@@ -22,7 +22,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
 {
     private readonly GrpcMiddleware _middleware;
     private readonly HttpContext _http;
-    private readonly long _arrived;
+    private long _arrived;
     private IHttpRequestLifetimeFeature? _connection;
     private CallClock? _clock;
     private RequestBody? _request;
@@ -64,9 +64,10 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
         }
     }
 
+    /// <summary>The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.</summary>
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
 
-    /// <summary>The timestamp at which the call began.</summary>
+    /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;
 
     public CallMarks Marks { get; set; }
@@ -176,10 +177,17 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     public Action GiveUp() => LocalExchange is { } local ? local.GiveUp : _http.Abort;
 
     /// <summary>
-    /// Call this before a unary call waits for long, so that its request does not fill the connection's flow-control window.
+    /// Waits on purpose, as the last step of a unary call. The request no longer fills the connection's flow-control window.
     /// <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
     /// </summary>
-    public void DetachRequest() => _request!.Detach();
+    public async Task DelayAnswerAsync(TimeSpan delay, TimeProvider time)
+    {
+        _request!.Detach();
+        var begun = _middleware.Options.Time.GetTimestamp();
+        await Task.Delay(delay, time, CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // A field for the delay would make every call larger. The deadline does not move, because its timer already runs.
+        _arrived += _middleware.Options.Time.GetTimestamp() - begun;
+    }
 
     /// <summary>The call of the package's context.</summary>
     public static GrpcCall Of(ServerCallContext context) => (GrpcCall)context.GetHttpContext().Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
