@@ -34,6 +34,16 @@ public sealed class SlowCallTests
     }
 
     [Fact]
+    public void PasswordCheck_BetweenAReadAndACommand_IsNotConsensus()
+    {
+        var (clock, arrived) = (new StageClock(_time), After(0));
+        var marks = clock.OnReplied(default, After(1), isCommand: false);
+        marks = clock.OnReplied(marks, After(400), isCommand: true);
+
+        clock.Divide(arrived, marks, After(0)).Should().Be(new SlowCall { ReceiveMicros = 401 });
+    }
+
+    [Fact]
     public void Slowest_OfRandomCalls_AreThoseOfAFullList()
     {
         var (slowest, random) = (new SlowestCalls(_time), new Prng(3));

@@ -79,7 +79,7 @@ internal sealed class CallRecorder(StageClock stages, ApiOptions options)
         _ => OpKind.None,
     };
 
-    /// <summary>Such calls would hide those that are slow: they wait for clients, or are delayed because they exceed a limit.</summary>
+    /// <summary>Such calls would hide those that are slow: they wait for clients or for nested calls, or are delayed by a limit.</summary>
     private static bool WaitsByDesign(GrpcCall call, GrpcStatus status) =>
-        call.Method.Shape != RpcShape.Unary || call.Method.Name is "Lock" or "Campaign" || status.Code == StatusCode.ResourceExhausted;
+        call.Method.Shape != RpcShape.Unary || call.Method.Service is "v3lockpb.Lock" or "v3electionpb.Election" || status.Code == StatusCode.ResourceExhausted;
 }
