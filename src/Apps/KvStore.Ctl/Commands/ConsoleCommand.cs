@@ -1,0 +1,41 @@
+using System.Net;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+internal static class ConsoleCommand
+{
+    public static Command Definition { get; } = new CtlCommand("console", "Serves a web page on this machine that shows the cluster and its keys")
+    {
+        Flags = () =>
+        [
+            Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)"),
+            Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment"),
+        ],
+        Run = RunAsync,
+    };
+
+    private static async Task RunAsync(Invocation call)
+    {
+        var (port, mayWrite) = (call.Line.GetValue<long>("--port"), call.Line.GetValue<bool>("--write"));
+        if (call.Arguments.Count != 0)
+            throw new CtlException(ExitCode.BadArguments, "console command accepts no arguments");
+        if (port is < IPEndPoint.MinPort or > IPEndPoint.MaxPort)
+            throw new CtlException(ExitCode.BadArguments, $"invalid --port {port}: use 1 to {IPEndPoint.MaxPort}, or 0 for any free port");
+
+        using var api = new ConsoleApi(call, mayWrite);
+        // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no quorum.
+        await api.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping).ConfigureAwait(false);
+        using var server = new ConsoleServer((int)port, api);
+        var mode = mayWrite ? "may disarm alarms, compact and defragment" : "is read-only";
+        call.Errors.Write($"Open this address in a browser, and keep it secret. The console {mode}. Ctrl-C stops it.\n");
+        await call.Errors.FlushAsync(call.Stopping).ConfigureAwait(false);
+        call.Output.Write($"{server.Address}\n");
+        await call.Output.FlushAsync(call.Stopping).ConfigureAwait(false);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
+        Task[] parts = [api.Monitor.RunAsync(ending.Token), server.RunAsync(ending.Token)];
+        await Task.WhenAny(parts).ConfigureAwait(false);
+        await ending.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(parts).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,78 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf.Collections;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>Samples the cluster while the console runs, so that charts survive a reload and more tabs cause no more calls. Any thread may read.</summary>
+internal sealed class ClusterMonitor(KvClient client) : IDisposable
+{
+    /// <summary>One hour.</summary>
+    private const int SamplesMax = 1800;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    private readonly MemberSurvey _survey = new(client);
+    private readonly TaskCompletionSource _sampled = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile ClusterSample[] _samples = [];
+    private RepeatedField<AlarmMember> _alarms = [];
+    private HashSet<string> _errorsOfAlarms = [];
+
+    public bool IsLeaderless => _samples is [.., { IsLeaderless: true }];
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(Interval, client.Options.Time);
+        for (var number = 1L; ; number++)
+        {
+            var time = client.Options.Time.GetUtcNow();
+            var members = await _survey.AskAsync(stopping).ConfigureAwait(false);
+            var error = await UpdateAlarmsAsync(members, stopping).ConfigureAwait(false);
+            _samples = [.. _samples.TakeLast(SamplesMax - 1), new(number, time, members, _alarms, _survey.ListError ?? error)];
+            _sampled.TrySetResult();
+            await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+        }
+    }
+
+    public async Task<IReadOnlyList<MemberState>> MembersAsync(CancellationToken cancellation)
+    {
+        await _sampled.Task.WaitAsync(cancellation).ConfigureAwait(false);
+        return _samples[^1].Members;
+    }
+
+    /// <summary>The latest state, and the figures of the samples after the one with this number.</summary>
+    public async Task<JsonObject> ReportAsync(long after, CancellationToken cancellation)
+    {
+        await _sampled.Task.WaitAsync(cancellation).ConfigureAwait(false);
+        var samples = _samples;
+        var report = samples[^1].State();
+        report["samples"] = PageJson.List(samples.Where(sample => sample.Number > after), static sample => sample.Figures());
+        return report;
+    }
+
+    public void Dispose() => _survey.Dispose();
+
+    /// <summary>
+    /// Listing alarms adds an entry to etcd's log. A status names the alarms among its errors, so they are listed only when those change. Returns the
+    /// error of the call, or null.
+    /// </summary>
+    private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<MemberState> members, CancellationToken stopping)
+    {
+        var errors = members.SelectMany(static state => (state.Status?.Errors ?? []).Select(error => $"{state.Member.ID} {error}")).ToHashSet();
+        if (errors.SetEquals(_errorsOfAlarms) || !members.Any(static state => state.Status is { Leader: not 0 }))
+            return null;
+        try
+        {
+            _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping).ConfigureAwait(false)).Alarms;
+            // An alarm that was disarmed between the two calls may be raised again before the next sample.
+            _errorsOfAlarms = _alarms.Count == 0 ? [] : errors;
+            return null;
+        }
+        catch (GrpcException failed)
+        {
+            return $"cannot list the alarms: {PageJson.Error(failed)}";
+        }
+    }
+}

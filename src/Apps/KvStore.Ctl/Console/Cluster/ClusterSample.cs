@@ -1,0 +1,59 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>The cluster at one moment, and how the page gets it.</summary>
+internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnlyList<MemberState> Members, IReadOnlyList<AlarmMember> Alarms, string? Error)
+{
+    public bool IsLeaderless => Statuses.Any() && Leader is null;
+
+    private IEnumerable<StatusResponse> Statuses => Members.Select(static state => state.Status).OfType<StatusResponse>();
+
+    /// <summary>A member that is cut off may still name the leader of an earlier term.</summary>
+    private string? Leader => Statuses.Where(static status => status.Leader != 0).MaxBy(static status => status.RaftTerm) is { } latest ? PageJson.Id(latest.Leader) : null;
+
+    private string? Revision => Statuses.Any() ? PageJson.Integer(Statuses.Max(static status => status.Header.Revision)) : null;
+
+    public JsonObject State() => new()
+    {
+        ["leader"] = Leader,
+        ["revision"] = Revision,
+        ["error"] = Error,
+        ["members"] = PageJson.List(Members, Describe),
+        ["alarms"] = PageJson.List(Alarms, static alarm => new JsonObject { ["member"] = PageJson.Id(alarm.MemberID), ["alarm"] = SimplePrinter.AlarmName(alarm.Alarm) }),
+    };
+
+    public JsonObject Figures()
+    {
+        var members = new JsonObject();
+        foreach (var status in Statuses)
+            members[PageJson.Id(status.Header.MemberId)] = new JsonObject { ["size"] = status.DbSize, ["behind"] = Behind(status) };
+        return new() { ["number"] = Number, ["time"] = Time.ToUnixTimeMilliseconds(), ["leader"] = Leader, ["revision"] = Revision, ["members"] = members };
+    }
+
+    /// <summary>The committed entries that a member has not applied.</summary>
+    private ulong Behind(StatusResponse status) => Math.Max(Statuses.Max(static other => other.RaftIndex), status.RaftAppliedIndex) - status.RaftAppliedIndex;
+
+    private JsonObject Describe(MemberState state) => new()
+    {
+        ["id"] = PageJson.Id(state.Member.ID),
+        ["name"] = state.Member.Name,
+        ["isLearner"] = state.Member.IsLearner,
+        ["endpoint"] = state.Endpoint,
+        ["error"] = state.Error,
+        ["isDenied"] = state.IsDenied,
+        ["status"] = state.Status is not { } status ? null : new JsonObject
+        {
+            ["version"] = status.Version,
+            ["hasLeader"] = status.Leader != 0,
+            ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
+            ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
+            ["behind"] = Behind(status),
+            ["size"] = status.DbSize,
+            ["sizeInUse"] = status.DbSizeInUse,
+            ["quota"] = status.DbSizeQuota,
+        },
+    };
+}

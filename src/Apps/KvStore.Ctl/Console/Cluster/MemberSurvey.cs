@@ -1,0 +1,92 @@
+using System.Collections.Concurrent;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Asks all members for their status at once. A member that answers at one of `--endpoints` is asked only there, because its advertised address may be
+/// unreachable, as behind a tunnel. One caller at a time.
+/// </summary>
+internal sealed class MemberSurvey(KvClient client) : IDisposable
+{
+    private readonly ConcurrentDictionary<string, StatusProbe> _probes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ulong> _memberAtGiven = new(StringComparer.Ordinal);
+    private IReadOnlyList<Member> _members = [];
+
+    /// <summary>Why the list of members could not be read in the last round, which then used the list before.</summary>
+    public string? ListError { get; private set; }
+
+    public async Task<IReadOnlyList<MemberState>> AskAsync(CancellationToken cancellation)
+    {
+        var listing = ListAsync(cancellation);
+        var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation))).ConfigureAwait(false);
+        _members = await listing.ConfigureAwait(false);
+        foreach (var reply in replies.Where(reply => reply.Status is not null && client.Options.Endpoints.Contains(reply.Endpoint)))
+            _memberAtGiven[reply.Endpoint] = reply.Status!.Header.MemberId;
+        var added = Endpoints().Except(replies.Select(static reply => reply.Endpoint));
+        replies = [.. replies, .. await Task.WhenAll(added.Select(endpoint => AskAsync(endpoint, cancellation))).ConfigureAwait(false)];
+        Close(_probes.Keys.Except(Endpoints()));
+        return [.. _members.Select(member => StateOf(member, replies))];
+    }
+
+    public void Dispose() => Close(_probes.Keys);
+
+    private async Task<IReadOnlyList<Member>> ListAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            var answer = await client.Cluster.ListAsync(new MemberListRequest(), cancellation).ConfigureAwait(false);
+            ListError = null;
+            return [.. answer.Members.OrderBy(static member => member.Name, StringComparer.Ordinal)];
+        }
+        catch (GrpcException failed)
+        {
+            ListError = PageJson.Error(failed);
+            return _members;
+        }
+    }
+
+    private IEnumerable<string> Endpoints() => client.Options.Endpoints.Union(_members.SelectMany(EndpointsOf));
+
+    private IEnumerable<string> EndpointsOf(Member member)
+    {
+        if (_memberAtGiven.ContainsValue(member.ID))
+            return _memberAtGiven.Keys.Where(endpoint => _memberAtGiven[endpoint] == member.ID);
+        // A password that was given for TLS must not go to an advertised address in clear text.
+        return client.Options.Endpoints.All(IsEncrypted) ? member.ClientURLs.Where(IsEncrypted) : member.ClientURLs;
+    }
+
+    private static bool IsEncrypted(string endpoint) =>
+        endpoint.StartsWith("https:", StringComparison.OrdinalIgnoreCase) || endpoint.StartsWith("unixs:", StringComparison.OrdinalIgnoreCase);
+
+    private Task<StatusReply> AskAsync(string endpoint, CancellationToken cancellation) =>
+        _probes.GetOrAdd(endpoint, url => new StatusProbe(url, client.Options)).AskAsync(cancellation);
+
+    private MemberState StateOf(Member member, StatusReply[] replies)
+    {
+        if (replies.FirstOrDefault(reply => reply.Status?.Header.MemberId == member.ID) is { } own)
+            return new(member, own.Endpoint, own.Status, Error: null, IsDenied: false);
+        var other = replies.FirstOrDefault(reply => EndpointsOf(member).Contains(reply.Endpoint));
+        var error = other switch
+        {
+            { Failure: { } failure } => PageJson.Error(failure),
+            not null => "another member answers at this address",
+            _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : "the member advertises no address with TLS",
+        };
+        return new(member, other?.Endpoint, Status: null, error, other?.Failure is GrpcException { Code: StatusCode.PermissionDenied });
+    }
+
+    private void Close(IEnumerable<string> endpoints)
+    {
+        foreach (var endpoint in endpoints)
+        {
+            if (_probes.TryRemove(endpoint, out var unused))
+                unused.Dispose();
+        }
+    }
+}
+
+/// <summary>A member with its status, or with the reason why there is none.</summary>
+internal sealed record MemberState(Member Member, string? Endpoint, StatusResponse? Status, string? Error, bool IsDenied);

@@ -1,0 +1,44 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Asks one endpoint for its status, again and again. After a failure, it repeats that failure while the next call runs, so that a member that is
+/// down does not delay the news about the other members. One caller at a time.
+/// </summary>
+internal sealed class StatusProbe(string endpoint, KvClientOptions options) : IDisposable
+{
+    private KvClient? _client;
+    private (StatusReply Reply, Task<StatusReply> Retry)? _outage;
+
+    public async Task<StatusReply> AskAsync(CancellationToken cancellation)
+    {
+        if (_outage is { Retry.IsCompleted: false } outage)
+            return outage.Reply;
+        var reply = _outage is { } ended ? await ended.Retry.ConfigureAwait(false) : null;
+        // The status from a retry is too old to be compared with those of other members.
+        if (reply?.Failure is null)
+            reply = await CallAsync(cancellation).ConfigureAwait(false);
+        _outage = reply.Failure is null ? null : (reply, CallAsync(cancellation));
+        return reply;
+    }
+
+    public void Dispose() => _client?.Dispose();
+
+    private async Task<StatusReply> CallAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            _client ??= new KvClient(options with { Endpoints = [endpoint] });
+            return new(endpoint, await _client.Maintenance.StatusAsync(cancellation).ConfigureAwait(false), Failure: null);
+        }
+        catch (Exception failed) when (failed is GrpcException or ArgumentException or IOException)
+        {
+            return new(endpoint, Status: null, failed);
+        }
+    }
+}
+
+internal sealed record StatusReply(string Endpoint, StatusResponse? Status, Exception? Failure);

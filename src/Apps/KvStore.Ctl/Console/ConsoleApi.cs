@@ -1,0 +1,72 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using KvStore.Client;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// All calls that the console's page can make. None forwards a request to the cluster as it is, so the page can do only what is listed here.
+/// Page/types.d.ts describes the answers. Thread-safe.
+/// </summary>
+internal sealed class ConsoleApi : IDisposable
+{
+    /// <summary>Bounds the memory for one answer of a member. It is enough for forty values of etcd's largest default size.</summary>
+    private const int ReceiveBytesMax = 64 * 1024 * 1024;
+
+    private readonly bool _mayWrite;
+    private readonly KeyReader _keys;
+    private readonly AccessLists _access;
+    private readonly TopGatherer _top;
+
+    public ConsoleApi(Invocation call, bool mayWrite)
+    {
+        var options = call.ClientOptions;
+        _top = new TopGatherer(call);
+        _mayWrite = mayWrite;
+        Client = new KvClient(options with { ReceiveBytesMax = Math.Min(options.ReceiveBytesMax, ReceiveBytesMax) });
+        Monitor = new ClusterMonitor(Client);
+        _access = new AccessLists(Client);
+        _keys = (request, cancellation) =>
+        {
+            // Without a leader, the data of one member is all there is to see. The page then says that it may be old.
+            request.Serializable = Monitor.IsLeaderless;
+            return Client.Kv.RangeAsync(request, cancellation);
+        };
+    }
+
+    public KvClient Client { get; }
+
+    public ClusterMonitor Monitor { get; }
+
+    private MaintenanceActions Actions => _mayWrite
+        ? new MaintenanceActions(Client, Monitor)
+        : throw new ConsoleException(HttpStatusCode.Forbidden, "the console is read-only; start it with --write");
+
+    public Task<JsonObject> AnswerAsync(string name, ConsoleRequest request, CancellationToken cancellation) => name switch
+    {
+        "session" => Task.FromResult(new JsonObject { ["mayWrite"] = _mayWrite, ["user"] = _access.OwnName }),
+        "cluster" => Monitor.ReportAsync(request.Integer("after"), cancellation),
+        "tree" => new KeyTree(_keys, _access, Client.Options.Time).ListAsync(request, cancellation),
+        "value" => new KeyHistory(_keys, Client).ValueAsync(request, cancellation),
+        "history" => new KeyHistory(_keys, Client).ListAsync(request, cancellation),
+        "leases" => new LeaseLists(Client).PageAsync(request, cancellation),
+        "lease" => new LeaseLists(Client).KeysAsync(request.Id("id"), cancellation),
+        "users" => _access.UsersAsync(request, cancellation),
+        "roles" => _access.RolesAsync(request, cancellation),
+        "top" => TopFigures.ReadAsync(_top, request, cancellation),
+        "disarm" => Actions.DisarmAsync(request.Id("member"), request.Text("alarm"), cancellation),
+        "compact" => Actions.CompactAsync(request.Integer("revision"), cancellation),
+        "defragment" => Actions.DefragmentAsync(request.Id("member"), cancellation),
+        _ => throw new ConsoleException(HttpStatusCode.NotFound, "unknown call"),
+    };
+
+    public IAsyncEnumerable<JsonObject> WatchAsync(ConsoleRequest request, CancellationToken cancellation) =>
+        LiveChanges.ReadAsync(Client, KeyRange.Prefix(request.Bytes("prefix")), cancellation);
+
+    public void Dispose()
+    {
+        _top.Dispose();
+        Monitor.Dispose();
+        Client.Dispose();
+    }
+}

@@ -1,0 +1,54 @@
+using System.Globalization;
+using System.Net;
+using System.Text.Json;
+using Google.Protobuf;
+
+namespace KvStore.Ctl;
+
+/// <summary>The arguments of a call from the page: a JSON object of strings, in the forms of <see cref="PageJson"/>. A missing argument is empty or zero.</summary>
+internal sealed class ConsoleRequest(Dictionary<string, string> fields)
+{
+    /// <summary>Enough for two keys of 1.5 MiB in base64.</summary>
+    private const int BytesMax = 5 * 1024 * 1024;
+
+    public static async Task<ConsoleRequest> ReadAsync(HttpListenerRequest request, CancellationToken cancellation)
+    {
+        if (request.ContentLength64 is < 0 or > BytesMax)
+            throw new ConsoleException(HttpStatusCode.RequestEntityTooLarge, $"a request needs a Content-Length of at most {BytesMax}");
+        var body = new byte[request.ContentLength64];
+        await request.InputStream.ReadExactlyAsync(body, cancellation).ConfigureAwait(false);
+        try
+        {
+            using var json = JsonDocument.Parse(body);
+            return new(json.RootElement.EnumerateObject().ToDictionary(static field => field.Name, static field => field.Value.GetString() ?? ""));
+        }
+        catch (Exception invalid) when (invalid is JsonException or InvalidOperationException or ArgumentException)
+        {
+            throw Invalid("request", "a JSON object of strings");
+        }
+    }
+
+    public static ConsoleException Invalid(string name, string expected) => new(HttpStatusCode.BadRequest, $"invalid {name}: expected {expected}");
+
+    public string Text(string name) => fields.GetValueOrDefault(name, "");
+
+    public ByteString Bytes(string name)
+    {
+        try
+        {
+            return ByteString.FromBase64(Text(name));
+        }
+        catch (FormatException)
+        {
+            throw Invalid(name, "base64");
+        }
+    }
+
+    public long Integer(string name) => long.TryParse("0" + Text(name), NumberStyles.None, CultureInfo.InvariantCulture, out var value)
+        ? value
+        : throw Invalid(name, $"a number from 0 to {long.MaxValue}");
+
+    public ulong Id(string name) => ulong.TryParse(Text(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var value)
+        ? value
+        : throw Invalid(name, "up to 16 hexadecimal digits");
+}

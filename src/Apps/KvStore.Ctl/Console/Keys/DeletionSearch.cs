@@ -1,0 +1,64 @@
+using System.Net;
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Primitives;
+
+namespace KvStore.Ctl;
+
+/// <summary>Finds when a key was deleted. Only a watch from the oldest revision tells that, and the member reads its whole history for it.</summary>
+internal static class DeletionSearch
+{
+    /// <summary>About as long as a person waits.</summary>
+    private static readonly TimeSpan SearchTimeMax = TimeSpan.FromMinutes(1);
+
+    /// <summary>etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.</summary>
+    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The revisions of the last deletions up to a revision, oldest first.</summary>
+    public static async Task<IReadOnlyCollection<long>> FindAsync(KvClient client, ByteString key, long until, int count, CancellationToken cancellation)
+    {
+        using var patience = new CancellationTokenSource(SearchTimeMax, client.Options.Time);
+        using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
+        var from = new Revision(1);
+        while (true)
+        {
+            try
+            {
+                var options = new WatchOptions { From = from, IgnoresPuts = true, RequiresLeader = false };
+                await using var watch = await client.Watch.StartAsync(KeyRange.One(key), options, limited.Token).ConfigureAwait(false);
+                return await CollectAsync(watch, until, count, client.Options.Time, limited.Token).ConfigureAwait(false);
+            }
+            catch (CompactedException compacted)
+            {
+                from = compacted.CompactRevision;
+            }
+            catch (OperationCanceledException) when (patience.IsCancellationRequested)
+            {
+                throw new ConsoleException(HttpStatusCode.GatewayTimeout, $"the member did not finish the search within {SearchTimeMax.TotalSeconds} seconds");
+            }
+        }
+    }
+
+    private static async Task<Queue<long>> CollectAsync(KeyWatch watch, long until, int count, TimeProvider time, CancellationToken cancellation)
+    {
+        var found = new Queue<long>();
+        while (true)
+        {
+            if (await watch.ReadWithinAsync(ProgressPause, time, cancellation).ConfigureAwait(false) is not { } batch)
+            {
+                await watch.RequestProgressAsync(cancellation).ConfigureAwait(false);
+                continue;
+            }
+
+            foreach (var change in batch.Events.Where(change => change.Entry.ModRevision.Value <= until))
+            {
+                if (found.Count == count)
+                    found.Dequeue();
+                found.Enqueue(change.Entry.ModRevision.Value);
+            }
+
+            if (batch.Revision.Value >= until)
+                return found;
+        }
+    }
+}

@@ -1,0 +1,139 @@
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Reads one page of a folder's keys and subfolders. It reads a batch of keys; if the batch ends inside a subfolder, it counts that subfolder and
+/// continues behind it. So the number of calls depends on the length of the page, not on the number of keys.
+/// </summary>
+/// <remarks>
+/// etcd visits every key of a range to count it, whatever the limit. Asking for "the rest of the folder" after each of a hundred subfolders would visit
+/// a million keys a hundred times. So the scan first asks for short ranges in which the next name probably is. A wrong guess costs a call, never a key.
+/// </remarks>
+internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString delimiter, IReadOnlyList<KeyInterval> readable, TimeProvider time)
+{
+    /// <summary>About three screens.</summary>
+    public const int ChildrenMax = 100;
+
+    /// <summary>Ends a page of very long keys early.</summary>
+    private const int PathBytesMax = 2 * 1024 * 1024;
+
+    /// <summary>A later delimiter makes no subfolder: a request for a folder contains its name twice, and must stay below the server's limit.</summary>
+    private const int FolderBytesMax = 4096;
+
+    /// <summary>The batch after a large subfolder, because its neighbour is probably large too, and etcd reads the value of each key that it returns.</summary>
+    private const int BatchKeysMin = 8;
+
+    /// <summary>Visiting fewer keys takes etcd about as long as one more call.</summary>
+    private const int GuessFromKeys = 10_000;
+
+    /// <summary>Enough for the carry from 0999 to 1000.</summary>
+    private const int GuessedPositionsMax = 4;
+
+    /// <summary>A distant or busy cluster gives shorter pages instead of late ones.</summary>
+    private static readonly TimeSpan PageTime = TimeSpan.FromSeconds(1);
+
+    private readonly List<FolderChild> _children = [];
+    private int _pathBytes;
+    private int _batchKeys = ChildrenMax;
+    private bool _isLarge;
+
+    private bool IsFull => _children.Count >= ChildrenMax || _pathBytes >= PathBytesMax;
+
+    /// <summary>Call it once, with an empty start or the <see cref="FolderPage.Next"/> of the last page.</summary>
+    public async Task<FolderPage> ReadAsync(ByteString from, CancellationToken cancellation)
+    {
+        var started = time.GetTimestamp();
+        ByteString? cursor = from;
+        while (cursor is not null && new KeyInterval(cursor, null).Within(readable).FirstOrDefault() is { } rest)
+        {
+            if (IsFull || (_children.Count > 0 && time.GetElapsedTime(started) > PageTime))
+                return new(_children, cursor);
+            var guess = GuessedEnds().FirstOrDefault(end => KeyInterval.Compare(rest.First, end) < 0 && KeyInterval.Compare(end, rest.End) < 0);
+            cursor = await StepAsync(guess is null ? rest : rest with { End = guess }, cancellation).ConfigureAwait(false);
+        }
+
+        return new(_children, Next: null);
+    }
+
+    /// <summary>Ends of growing ranges behind the last name, beginning at the byte in which the last two names differ.</summary>
+    private IEnumerable<ByteString> GuessedEnds()
+    {
+        if (!_isLarge || _children is not [.., var before, { Path.Length: <= FolderBytesMax } last])
+            yield break;
+        var differing = Math.Min(before.Path.Span.CommonPrefixLength(last.Path.Span), last.Path.Length - 1);
+        for (var position = differing; position >= prefix.Length && position > differing - GuessedPositionsMax; position--)
+        {
+            // First the next digit or letter, then a good part of the alphabet.
+            yield return Raised(last.Path, position, by: 2);
+            yield return Raised(last.Path, position, by: 12);
+        }
+    }
+
+    private static ByteString Raised(ByteString path, int position, int by) =>
+        ByteString.CopyFrom([.. path.Span[..position], (byte)Math.Min(path[position] + by, byte.MaxValue)]);
+
+    /// <summary>Adds the children of one batch. Returns where to continue, or null at the end of all keys.</summary>
+    private async Task<ByteString?> StepAsync(KeyInterval window, CancellationToken cancellation)
+    {
+        var batch = await ReadBatchAsync(window, cancellation).ConfigureAwait(false);
+        _isLarge |= batch.Count >= GuessFromKeys;
+        var seenUntil = batch.More ? KeyRanges.Behind(batch.Kvs[^1].Key) : window.End;
+        foreach (var group in batch.Kvs.GroupBy(entry => ChildOf(entry.Key)))
+        {
+            var child = group.Key;
+            if (IsFull)
+                return child.Path;
+            _pathBytes += child.Path.Length;
+            if (child.Keys is not null && KeyInterval.Prefix(child.Path) is var folder && KeyInterval.Compare(folder.End, seenUntil) > 0)
+            {
+                var keys = await CountAsync(folder, cancellation).ConfigureAwait(false);
+                _children.Add(child with { Keys = keys });
+                _batchKeys = keys >= ChildrenMax ? BatchKeysMin : ChildrenMax;
+                return folder.End;
+            }
+
+            _children.Add(child.Keys is null ? child : child with { Keys = group.Count() });
+        }
+
+        if (batch.More)
+            _batchKeys = ChildrenMax;
+        return seenUntil;
+    }
+
+    private async Task<RangeResponse> ReadBatchAsync(KeyInterval window, CancellationToken cancellation)
+    {
+        try
+        {
+            return await read(window.KeysRequest(_batchKeys), cancellation).ConfigureAwait(false);
+        }
+        catch (GrpcException tooLarge) when (tooLarge.Code == StatusCode.ResourceExhausted)
+        {
+            return await read(window.KeysRequest(BatchKeysMin), cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private FolderChild ChildOf(ByteString key)
+    {
+        var searched = key.Span[prefix.Length..Math.Max(prefix.Length, Math.Min(key.Length, FolderBytesMax))];
+        var found = delimiter.IsEmpty ? -1 : searched.IndexOf(delimiter.Span);
+        return found < 0 ? new(key, Keys: null) : new(ByteString.CopyFrom(key.Span[..(prefix.Length + found + delimiter.Length)]), Keys: 0);
+    }
+
+    private async Task<long> CountAsync(KeyInterval folder, CancellationToken cancellation)
+    {
+        var keys = 0L;
+        foreach (var part in folder.Within(readable))
+            keys += (await read(part.CountRequest(), cancellation).ConfigureAwait(false)).Count;
+        return keys;
+    }
+}
+
+/// <summary>A subfolder with the number of keys below it, or a key, for which that number is null.</summary>
+internal sealed record FolderChild(ByteString Path, long? Keys);
+
+/// <summary>Children in the order of their bytes, and the start of the next page, if there may be one.</summary>
+internal sealed record FolderPage(IReadOnlyList<FolderChild> Children, ByteString? Next);

@@ -1,0 +1,81 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Reads the versions of a key, newest first: each is the key at the revision before the next one. This chain ends where the key did not exist. It
+/// continues there only if the request has `search`, because a <see cref="DeletionSearch"/> is expensive for the member.
+/// </summary>
+internal sealed class KeyHistory(KeyReader read, KvClient client)
+{
+    /// <summary>Each version of a page costs a call that returns the whole value.</summary>
+    public const int VersionsMax = 20;
+
+    public async Task<JsonObject> ValueAsync(ConsoleRequest request, CancellationToken cancellation)
+    {
+        var answer = await read(new RangeRequest { Key = KeyOf(request), Revision = request.Integer("revision") }, cancellation).ConfigureAwait(false);
+        return new() { ["value"] = answer.Kvs.FirstOrDefault()?.Value.ToBase64() };
+    }
+
+    public async Task<JsonObject> ListAsync(ConsoleRequest request, CancellationToken cancellation)
+    {
+        var (key, revision) = (KeyOf(request), request.Integer("revision"));
+        var versions = new List<JsonObject>();
+        IReadOnlyCollection<long>? deletions = null;
+        while (versions.Count < VersionsMax)
+        {
+            if (await ReadUnlessCompactedAsync(key, revision, cancellation).ConfigureAwait(false) is not { } answer)
+                return Page("compacted");
+            revision = revision == 0 ? answer.Header.Revision : revision;
+            if (answer.Kvs is [var entry])
+            {
+                versions.Add(Describe(entry, readAt: revision));
+                revision = entry.ModRevision - 1;
+                continue;
+            }
+
+            if (request.Text("search") != "true")
+                return Page("absent");
+            deletions ??= await DeletionSearch.FindAsync(client, key, revision, VersionsMax, cancellation).ConfigureAwait(false);
+            var deleted = deletions.LastOrDefault(deletion => deletion <= revision);
+            if (deleted == 0)
+                return Page(await ReadUnlessCompactedAsync(key, revision: 1, cancellation).ConfigureAwait(false) is null ? "compacted" : "start");
+            versions.Add(Describe(new KeyValue { ModRevision = deleted }, readAt: deleted));
+            revision = deleted - 1;
+        }
+
+        return Page("more");
+
+        JsonObject Page(string end) => new() { ["versions"] = PageJson.List(versions, static version => version), ["end"] = end, ["next"] = PageJson.Integer(revision) };
+    }
+
+    private static ByteString KeyOf(ConsoleRequest request) => request.Bytes("key") is { IsEmpty: false } key ? key : throw ConsoleRequest.Invalid("key", "at least one byte");
+
+    private async Task<RangeResponse?> ReadUnlessCompactedAsync(ByteString key, long revision, CancellationToken cancellation)
+    {
+        try
+        {
+            return await read(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false);
+        }
+        catch (GrpcException refused) when (refused.Code == StatusCode.OutOfRange && refused.Message.Contains("compacted", StringComparison.Ordinal))
+        {
+            return null;
+        }
+    }
+
+    /// <summary>A version may outlive the compaction of its own revision, so the page also gets a revision at which it can be read.</summary>
+    private static JsonObject Describe(KeyValue entry, long readAt) => new()
+    {
+        ["revision"] = PageJson.Integer(entry.ModRevision),
+        ["readAt"] = PageJson.Integer(readAt),
+        ["created"] = PageJson.Integer(entry.CreateRevision),
+        ["version"] = PageJson.Integer(entry.Version),
+        ["lease"] = entry.Lease == 0 ? null : LeaseLists.Name(entry.Lease),
+        ["value"] = entry.Version == 0 ? null : PageJson.Excerpt(entry.Value, PageJson.ValueExcerptBytes),
+    };
+}

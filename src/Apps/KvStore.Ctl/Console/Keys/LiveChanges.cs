@@ -1,0 +1,55 @@
+using System.Runtime.CompilerServices;
+using System.Text.Json.Nodes;
+using KvStore.Client;
+
+namespace KvStore.Ctl;
+
+/// <summary>A watch as lines for the page. The first line confirms it.</summary>
+internal static class LiveChanges
+{
+    /// <summary>The page shows no more than this, so earlier changes of a batch are only counted.</summary>
+    private const int EventsMax = 200;
+
+    /// <summary>Only a failed write shows that the page is gone, so a quiet watch sends empty batches.</summary>
+    private static readonly TimeSpan Heartbeat = TimeSpan.FromSeconds(1);
+
+    public static async IAsyncEnumerable<JsonObject> ReadAsync(KvClient client, KeyRange range, [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        await using var watch = await StartAsync(client, range, cancellation).ConfigureAwait(false);
+        IReadOnlyList<WatchEvent> events = [];
+        while (true)
+        {
+            yield return new() { ["count"] = events.Count, ["events"] = PageJson.List(events.TakeLast(EventsMax), Describe) };
+            events = (await watch.ReadWithinAsync(Heartbeat, client.Options.Time, cancellation).ConfigureAwait(false))?.Events ?? [];
+        }
+    }
+
+    /// <summary>The next batch, or null if none arrives in time. The watch keeps a later batch for the next read.</summary>
+    public static async Task<WatchBatch?> ReadWithinAsync(this KeyWatch watch, TimeSpan limit, TimeProvider time, CancellationToken cancellation)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        using var patience = new CancellationTokenSource(limit, time);
+        try
+        {
+            return await watch.ReadAsync(patience.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (patience.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    private static async Task<KeyWatch> StartAsync(KvClient client, KeyRange range, CancellationToken cancellation)
+    {
+        using var patience = new CancellationTokenSource(Grpc.LongTimes.Limit(client.Options.CallTimeout ?? TimeSpan.MaxValue), client.Options.Time);
+        using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
+        return await client.Watch.StartAsync(range, options: null, limited.Token).ConfigureAwait(false);
+    }
+
+    private static JsonObject Describe(WatchEvent change) => new()
+    {
+        ["revision"] = PageJson.Integer(change.Entry.ModRevision.Value),
+        ["key"] = PageJson.Excerpt(change.Key.ToByteString(), PageJson.KeyExcerptBytes),
+        ["value"] = change.Kind == WatchEventKind.Delete ? null : PageJson.Excerpt(change.Entry.Value.ToByteString(), PageJson.ValueExcerptBytes),
+    };
+}

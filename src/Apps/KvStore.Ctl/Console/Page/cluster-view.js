@@ -1,0 +1,86 @@
+// Members, leader, replication and size, now and over time.
+import { chart } from './chart.js';
+import { followCluster, memberName } from './cluster-state.js';
+import { h, refresh } from './dom.js';
+import { clock, number, size } from './format.js';
+import { href } from './route.js';
+import { name } from './text.js';
+import { badge, card, empty, muted, notice, row, select, table, tile } from './widgets.js';
+
+const EVENTS_MAX = 20;
+
+/** @type {View} */
+export const clusterView = ({ signal }) => {
+    const now = h('div', { class: 'stack' }, empty('Asking the members…')), events = h('div');
+    const writes = chart('Revisions per second', number), sizes = chart('Database size', size), lag = chart('Entries behind', number);
+    const span = select([['5', 'Last 5 minutes'], ['15', 'Last 15 minutes'], ['60', 'Last hour']], '5', () => render());
+    span.ariaLabel = 'Time span';
+    const render = followCluster(signal, cluster => {
+        const since = (cluster.samples.at(-1)?.time ?? 0) - Number(span.value) * 60_000;
+        const samples = cluster.samples.filter(sample => sample.time >= since), times = samples.map(sample => sample.time);
+        const rates = samples.map((sample, index) => revisionRate(samples[index - 1], sample));
+        /** @param {'size' | 'behind'} figure */
+        const byMember = figure => cluster.members.map(({ id }) => ({ label: memberName(cluster, id), values: samples.map(sample => sample.members[id]?.[figure]) }));
+        refresh(now, ...alarms(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
+        writes.draw({ times, series: [{ label: 'cluster', values: rates }] });
+        sizes.draw({ times, series: byMember('size') });
+        lag.draw({ times, series: byMember('behind') });
+        refresh(events, table('Changes of leader or members', changes(cluster), [
+            ['Time', change => clock(change.time)],
+            ['Change', change => h('span', {}, change.id ? name(memberName(cluster, change.id)) : 'The cluster', ` ${change.what}`), 'wide'],
+        ]));
+    });
+    return [now, row(h('h2', { class: 'grow' }, 'Over time'), span), h('div', { class: 'columns' }, writes.element, sizes.element, lag.element), card('Events', events)];
+};
+
+/** @param {Sample | undefined} before @param {Sample} sample */
+function revisionRate(before, sample) {
+    if (!before?.revision || !sample.revision || sample.time <= before.time) return undefined;
+    return Math.max(0, 1000 * Number(BigInt(sample.revision) - BigInt(before.revision)) / (sample.time - before.time));
+}
+
+/** @param {Cluster} cluster */
+const alarms = cluster => cluster.alarms.map(({ alarm, member }) =>
+    notice('bad', `The ${alarm} alarm is raised for `, name(memberName(cluster, member)), '. ', h('a', { href: href('maintenance') }, 'Go to maintenance')));
+
+/** @param {Cluster} cluster @param {number | undefined} rate */
+function tiles(cluster, rate) {
+    const statuses = cluster.members.flatMap(member => member.status ?? []), largest = statuses.toSorted((a, b) => b.size - a.size).at(0);
+    const voters = cluster.members.filter(member => !member.isLearner).length, term = cluster.members.find(({ id }) => id === cluster.leader)?.status?.term;
+    return h('div', { class: 'tiles' },
+        tile('Members that answer', `${cluster.members.filter(member => member.status || member.isDenied).length} of ${cluster.members.length}`, `a majority is ${Math.floor(voters / 2) + 1}`),
+        tile('Leader', cluster.leader ? name(memberName(cluster, cluster.leader)) : '–', term && `term ${term}`),
+        tile('Revision', cluster.revision ?? '–', rate !== undefined && `${number(rate)} per second`),
+        tile('Size', largest ? size(largest.size) : '–',
+            largest && (largest.quota > 0 ? `${number(100 * largest.size / largest.quota)} % of ${size(largest.quota)}` : `${size(largest.sizeInUse)} in use`)));
+}
+
+/** @param {Cluster} cluster */
+const members = cluster => table('Members', cluster.members, [
+    ['Name', member => h('b', {}, name(member.name))],
+    ['State', member => role(cluster, member)],
+    ['Behind', ({ status }) => status && number(status.behind), 'number'],
+    ['Size', ({ status }) => status && size(status.size), 'number'],
+    ['In use', ({ status }) => status && size(status.sizeInUse), 'number'],
+    ['Applied', ({ status }) => status?.applied, 'number'],
+    ['Version', ({ status }) => status?.version],
+    ['ID', member => muted(name(member.id))],
+    ['Address', member => h('div', {}, member.endpoint && name(member.endpoint), member.error && h('div', { class: 'muted' }, member.error)), 'wide'],
+]);
+
+/** @param {Cluster} cluster @param {Member} member */
+function role(cluster, member) {
+    if (!member.status) return member.isDenied ? badge('plain', 'Unknown') : badge('bad', 'Unreachable');
+    if (!member.status.hasLeader) return badge('warn', 'No leader');
+    return member.id === cluster.leader ? badge('info', 'Leader') : badge('good', member.isLearner ? 'Learner' : 'Follower');
+}
+
+/** What differs between each sample and the one before it, newest first. @param {Cluster} cluster */
+const changes = ({ samples }) => samples.slice(1).flatMap(({ time, leader, members: answering }, index) => {
+    const before = samples[index];
+    return [
+        ...Object.keys(before.members).filter(id => !answering[id]).map(id => ({ time, id, what: 'stopped answering' })),
+        ...Object.keys(answering).filter(id => !before.members[id]).map(id => ({ time, id, what: 'started answering' })),
+        ...leader === before.leader ? [] : [{ time, id: leader, what: leader ? 'became the leader' : 'has no known leader' }],
+    ];
+}).slice(-EVENTS_MAX).toReversed();

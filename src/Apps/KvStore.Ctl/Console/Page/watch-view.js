@@ -1,0 +1,59 @@
+// Changes as they happen.
+import { turns, watch } from './api.js';
+import { fromTyped } from './bytes.js';
+import { fill, h, refresh } from './dom.js';
+import { clock, count } from './format.js';
+import { remember } from './route.js';
+import { excerpt, keyLink } from './text.js';
+import { badge, button, card, empty, failure, field, form, input, muted, table } from './widgets.js';
+
+const CHANGES_MAX = 200;
+
+/** However fast keys change, the table is built at most this often. */
+const DRAW_MILLIS = 300;
+
+/** @type {View} */
+export const watchView = ({ params, signal }) => {
+    const prefix = input(params.prefix ?? '', { class: 'grow', placeholder: 'All keys' }), nextTurn = turns(signal);
+    const state = h('div', { class: 'row', role: 'status' }), list = h('div', { class: 'stack' }, empty('Choose a prefix, and start to watch.'));
+    /** @type {(Change & {time: number})[]} */
+    let changes = [];
+    let total = 0, timer = 0;
+
+    function draw() {
+        timer = 0;
+        refresh(list, total > 0 && muted(count(total, 'change'), total > changes.length && `; the last ${changes.length} are shown`), table('Changes', changes.toReversed(), [
+            ['Received', change => muted(clock(change.time))],
+            ['Revision', change => change.revision, 'number'],
+            ['Change', ({ value }) => value ? badge('good', 'Put') : badge('bad', 'Deleted')],
+            ['Key', ({ key, value, revision }) => keyLink(key, { revision: value ? revision : String(BigInt(revision) - 1n) }), 'wide'],
+            ['Value', ({ value }) => value && h('div', { class: 'clip' }, excerpt(value)), 'wide'],
+        ]));
+    }
+
+    async function start() {
+        const turn = nextTurn();
+        remember({ prefix: prefix.value });
+        [changes, total] = [[], 0];
+        fill(state, badge('plain', 'Connecting…'));
+        draw();
+        try {
+            for await (const batch of watch(fromTyped(prefix.value), turn)) {
+                turn.throwIfAborted();
+                refresh(state, badge('good', 'Watching'));
+                total += batch.count;
+                changes = [...changes, ...batch.events.map(change => ({ ...change, time: Date.now() }))].slice(-CHANGES_MAX);
+                if (batch.count > 0) timer ||= window.setTimeout(draw, DRAW_MILLIS);
+            }
+        } catch (error) {
+            if (!turn.aborted) fill(state, failure(error));
+        }
+    }
+
+    function stop() {
+        nextTurn();
+        fill(state, badge('plain', 'Stopped'));
+    }
+
+    return [form(start, field('Prefix', prefix), h('button', { class: 'primary' }, 'Watch'), button('Stop', stop)), card('Changes', state, list)];
+};

@@ -1,0 +1,104 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
+
+namespace KvStore.Ctl.Tests;
+
+public sealed class FolderScanTests
+{
+    /// <summary>Method: random keys, delimiters and permissions, compared with grouping all keys. Overstated counts make the scan guess ranges.</summary>
+    [Fact]
+    public async Task Pages_HaveEveryReadableChildOnce()
+    {
+        for (var seed = 0; seed < 150; seed++)
+        {
+            var random = new Random(seed);
+            string Text(int min, int max) => random.GetString("\0/0az\xfe\xff", random.Next(min, max + 1));
+            var keys = Enumerable.Range(0, random.Next(1500)).Select(_ => Text(1, 6)).Distinct().Order(StringComparer.Ordinal).ToList();
+            var (prefix, delimiter) = (Text(0, 1), Text(0, 2));
+            string[] allowed = seed % 3 == 0 ? [.. Enumerable.Range(0, 8).Select(_ => Text(1, 2))] : [""];
+            var store = new SortedKeys(keys.Count, index => keys[index]) { Overstated = seed % 2 * 100_000, CallTime = TimeSpan.FromMilliseconds(random.Next(200)) };
+            var expected = from key in keys
+                           where key.StartsWith(prefix, StringComparison.Ordinal) && allowed.Any(start => key.StartsWith(start, StringComparison.Ordinal))
+                           let found = delimiter == "" ? -1 : key.IndexOf(delimiter, prefix.Length, StringComparison.Ordinal)
+                           group found by found < 0 ? key : key[..(found + delimiter.Length)] into child
+                           select new FolderChild(GoText.ToBytes(child.Key), child.First() < 0 ? null : child.Count());
+
+            var children = new List<FolderChild>();
+            for (var from = ByteString.Empty; from is not null;)
+            {
+                (var page, from) = await store.Scan(prefix, delimiter, allowed).ReadAsync(from, CancellationToken.None);
+                page.Count.Should().BeLessThanOrEqualTo(FolderScan.ChildrenMax);
+                children.AddRange(page);
+            }
+
+            children.Should().Equal(expected, $"seed {seed}");
+        }
+    }
+
+    /// <summary>etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million.</summary>
+    [Theory]
+    [InlineData("000000", 100, 1)]
+    [InlineData("0/0/0/0/0/0", 10, 25)]
+    [InlineData("00/0000", 100, 250)]
+    [InlineData("team-000/000", 100, 250)]
+    [InlineData("00000/0", 100, 100)]
+    public async Task Page_OfAMillionKeys_CostsFewCallsAndVisits(string form, int children, int callsMax)
+    {
+        var store = new SortedKeys(1_000_000, index => index.ToString(form, CultureInfo.InvariantCulture));
+        (await store.Scan("", "/", [""]).ReadAsync(ByteString.Empty, CancellationToken.None)).Children.Should().HaveCount(children);
+        store.Calls.Should().BeLessThanOrEqualTo(callsMax);
+        store.Visited.Should().BeLessThan(7_000_000);
+    }
+
+    [Fact]
+    public async Task Page_OfASlowCluster_EndsEarly()
+    {
+        var store = new SortedKeys(1_000_000, index => $"{index:000/000}") { CallTime = TimeSpan.FromMilliseconds(200) };
+        var page = await store.Scan("", "/", [""]).ReadAsync(ByteString.Empty, CancellationToken.None);
+        (page.Children.Count, page.Next).Should().Be((3, GoText.ToBytes("0020")));
+    }
+
+    private sealed class SortedKeys(int count, Func<int, string> keyAt)
+    {
+        private readonly MovedTime _time = new();
+
+        public int Overstated { get; init; }
+
+        public TimeSpan CallTime { get; init; }
+
+        public int Calls { get; private set; }
+
+        public long Visited { get; private set; }
+
+        public FolderScan Scan(string prefix, string delimiter, string[] allowed)
+        {
+            var readable = KeyInterval.Union(allowed.Select(start => KeyInterval.Prefix(GoText.ToBytes(start))));
+            return new(ReadAsync, GoText.ToBytes(prefix), GoText.ToBytes(delimiter), [.. KeyInterval.Prefix(GoText.ToBytes(prefix)).Within(readable)], _time);
+        }
+
+        private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellation)
+        {
+            var first = Rank(request.Key);
+            var found = (request.RangeEnd.Span is [0] ? count : Rank(request.RangeEnd)) - first;
+            (Calls, Visited) = (Calls + 1, Visited + found);
+            _time.Advance(CallTime);
+            var keys = Enumerable.Range(first, (int)Math.Min(found, request.Limit)).Select(index => new KeyValue { Key = GoText.ToBytes(keyAt(index)) });
+            return Task.FromResult(request.CountOnly ? new RangeResponse { Count = found } : new RangeResponse { Count = found + Overstated, More = found > request.Limit, Kvs = { keys } });
+        }
+
+        private int Rank(ByteString key)
+        {
+            var (low, high) = (0, count);
+            while (low < high)
+            {
+                var middle = (low + high) / 2;
+                (low, high) = GoText.ToBytes(keyAt(middle)).Span.SequenceCompareTo(key.Span) < 0 ? (middle + 1, high) : (low, middle);
+            }
+
+            return low;
+        }
+    }
+}
