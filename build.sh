@@ -24,6 +24,8 @@ usage() {
                                 --times shows where the time goes
 ./build.sh test-machines [NAME] make the release, then test it and the guides in containers, or run only the test classes with NAME
                                 in their name; needs root on Debian, and installs podman
+./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
+                                needs Node.js, and installs chromium
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
@@ -380,6 +382,21 @@ test_machines() {
   return $failed
 }
 
+# $1 = a part of the names of test files, or nothing for all
+test_console() {
+  local files=(tests/console/*"${1:-}"*.test.js)
+  [ -e "${files[0]}" ] || die "no test file has '$1' in its name; there are: $(cd tests/console && echo *.test.js)"
+  need_program npm "to run the browser tests"
+  need_program chromium "to run the browser tests"
+  need_program openssl "for the certificates"
+  npm --prefix tests/console ci --engine-strict --no-audit --no-fund || die "the test packages could not be installed; they need Node.js 20.19, or 22.12 or later"
+  npm --prefix tests/console run --silent check
+  need_etcd
+  build src/Apps/Programs.slnf
+  say "screenshots go to .cache/console-screenshots"
+  exec node --test --test-concurrency=1 --test-reporter=spec "${files[@]}"
+}
+
 bench() {
   local project=tests/KvStore.Benchmarks
   if [ "${1:-}" = inner ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
@@ -396,6 +413,7 @@ case "${1:-help}" in
   cluster) shift; cluster "$@" ;;
   test) shift; run_tests "$@" ;;
   test-machines) shift; test_machines "$@" ;;
+  test-console) shift; test_console "$@" ;;
   simulate) shift; simulate "$@" ;;
   bench) shift; bench "$@" ;;
   build) build; fast_ctl ;;
