@@ -43,8 +43,9 @@ internal sealed partial class MemoryTrail : IAuditFile, IDisposable
     public static async Task UntilAsync(Func<bool> holds)
     {
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
         while (!holds())
-            await Task.Delay(2, patience.Token);
+            await poll.WaitForNextTickAsync(patience.Token);
     }
 
     /// <summary>The lines since the last call, without the fields that differ between runs, and with ' for ".</summary>

@@ -114,8 +114,9 @@ public sealed class AuditClusterTests
             }
             catch (GrpcException) when (++failures < 100)
             {
-                // The history tells whether the call took effect.
-                await Task.Delay(10 * (failures - 1));
+                // The history tells whether the call took effect. After many failures, a read waits until there is a leader.
+                if (failures % 10 == 0)
+                    await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
             }
         }
     }
@@ -196,7 +197,9 @@ public sealed class AuditClusterTests
     /// <summary>Repeats a call that an election has failed. The answer is empty for "exists", "not found" and "not leader".</summary>
     private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
     {
-        for (var attempt = 1; ; attempt++)
+        using var patience = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (true)
         {
             try
             {
@@ -206,9 +209,9 @@ public sealed class AuditClusterTests
             {
                 return default;
             }
-            catch (GrpcException) when (attempt < 20)
+            catch (GrpcException) when (!patience.IsCancellationRequested)
             {
-                await Task.Delay(100 * attempt);
+                await poll.WaitForNextTickAsync();
             }
         }
     }
