@@ -74,3 +74,17 @@ tests:
             exp_annotations:
               summary: "a: a certificate in 29-days.crt expires in 29d 0h 0m 0s."
               runbook_url: file:///usr/share/doc/kvstore/OPERATIONS.md#certificateexpires
+
+  - name: an audit trail fires while it stays behind, and for a time after it dropped lines
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_audit_behind{instance="stuck"}', values: 0 1 1 0x4}
+      - {series: 'kvstore_audit_behind{instance="brief"}', values: 0 0 1 0x4}
+      - {series: 'kvstore_audit_behind{instance="dropped"}', values: 0x7}
+      - {series: 'kvstore_audit_lines_dropped_total{instance="dropped"}', values: 0 9x6}
+      - {series: 'kvstore_audit_lines_dropped_total{instance="long-ago"}', values: 9x7}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="AuditTrailBehind", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{instance="stuck"}', value: 1}, {labels: '{instance="dropped"}', value: 1}]
+      - {expr: ALERTS, eval_time: 30m, exp_samples: []}

@@ -107,3 +107,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a certificate in {{ $labels.file }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#certificateexpires'
+      - alert: AuditTrailBehind
+        # Lines can be dropped between two scrapes that both find the trail in time.
+        expr: kvstore_audit_behind == 1 or increase(kvstore_audit_lines_dropped_total[15m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the audit trail is behind or has dropped lines."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#audittrailbehind'
