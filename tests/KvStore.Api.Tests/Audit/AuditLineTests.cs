@@ -69,6 +69,22 @@ public sealed class AuditLineTests
     }
 
     [Fact]
+    public void OddTagsAndLengths_GiveValidLines()
+    {
+        var random = new Random(3);
+        byte[] huge = [0xff, 0xff, 0xff, 0xff];
+        byte[][] parts = [[0], [2], [0x08], [0x0a], [0x12], [0x0b], [0x0c], [0x0f], [0x12, .. huge, 0x07], [0x0a, .. huge, 0x07], [0x7a, .. huge, 0x07], [0x12, .. huge, 0x0f]];
+        foreach (var method in AuditedMethods.All.Where(method => method.Request is not null))
+        {
+            for (var i = 0; i < 200; i++)
+            {
+                var request = random.GetItems(parts, random.Next(1, 5)).SelectMany(part => part).ToArray();
+                JsonNode.Parse(AuditLine.Begin(MemoryTrail.Usual).Request(method.Request, request).End()).Should().BeOfType<JsonObject>();
+            }
+        }
+    }
+
+    [Fact]
     public void Policy_CoversEveryRangeThatCouldContainAChosenKey()
     {
         byte[] letters = [0, 1, 0xff];

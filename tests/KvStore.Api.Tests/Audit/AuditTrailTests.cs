@@ -139,6 +139,42 @@ public sealed class AuditTrailTests
     }
 
     [Fact]
+    public async Task FullDisk_LetsClientsLogInAndRenewLeases_UntilHalfOfTheQueueIsUsed()
+    {
+        var options = MemoryTrail.Usual with { RefusesCalls = true, QueueBytesMax = 1 << 20 };
+        using var audit = new MemoryTrail(options);
+        await using var host = await AuthHost.StartAsync(audit: audit.Trail);
+        await audit.TakeAsync();
+        audit.IsFull = true;
+        await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
+        await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
+        await host.LogInAsync("root");
+        (await host.OutcomeAsync("root", ApiHost.Path("Lease/LeaseKeepAlive"), isStream: true, new LeaseKeepAliveRequest { ID = AuthHost.SecretLease })).Should().Be("OK");
+
+        audit.Queue.Add([.. "{"u8, .. Enumerable.Repeat((byte)' ', options.LoginBytes), .. "}\n"u8]);
+        var login = new AuthenticateRequest { Name = "root", Password = AuthHost.Password };
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", login)).Should().Be(KvStoreErrors.AuditLogBehind.ToString());
+        audit.IsFull = false;
+        (await audit.TakeAsync()).Should().ContainSingle(line => line == "'method':'Auth/Authenticate','target_user':'root','result':'OK'");
+    }
+
+    [Fact]
+    public async Task FullQuota_RecordsItsAlarm_BeforeTheRefusedWrite()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual);
+        var options = new ApiOptions { Time = new ManualTime(), QuotaBytes = 1, Audit = audit.Trail };
+        var calls = new PendingCalls(options);
+        var member = new SingleNode(calls, null, audit.Trail);
+        await using var host = await ApiHost.ServeAsync(member, calls, options);
+        await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
+        await host.RefusalAsync("KV/Put", Put("a").RequestPut);
+        (await audit.TakeAsync()).Should().Equal(
+            "'event':'start'",
+            $"'method':'Auto/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'{member.Node.Status.Self}','revision':1,'result':'OK'",
+            $"'method':'KV/Put','key':'a','result':'ResourceExhausted','error':'{EtcdErrors.NoSpace.Text}'");
+    }
+
+    [Fact]
     public async Task CallThatEndsBeforeItIsApplied_IsPending_AndIsResolvedWhileItIsRemembered()
     {
         using var audit = new MemoryTrail(MemoryTrail.Usual with { AbandonedCallsMax = 1 });

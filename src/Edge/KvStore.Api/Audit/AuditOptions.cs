@@ -16,8 +16,11 @@ public sealed record AuditOptions
     /// <summary>Maximum size of the lines that wait for the file: about 150,000 puts. Further lines are dropped.</summary>
     public int QueueBytesMax { get; init; } = 32 * 1024 * 1024;
 
-    /// <summary>The file is behind from this size on. The rest of the queue is for calls that have begun, and for expiring leases.</summary>
+    /// <summary>The file is behind from this size on. The rest of the queue is for logins, calls that have begun, and expiring leases.</summary>
     public int BehindBytes => QueueBytesMax / 8;
+
+    /// <summary>Logins pass up to this size. Anybody can try to log in, so they must not take the room for changes.</summary>
+    public int LoginBytes => QueueBytesMax / 2;
 
     /// <summary>The file is also behind while one write or sync takes longer than this: about the time limit of a request.</summary>
     public TimeSpan StallTime { get; init; } = TimeSpan.FromSeconds(5);

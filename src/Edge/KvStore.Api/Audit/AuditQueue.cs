@@ -69,13 +69,14 @@ public sealed class AuditQueue : IDisposable
     }
 
     /// <summary>False if an audited call must be refused. It then counts in the next "gap" line.</summary>
-    internal bool TryAdmit()
+    /// <param name="isLogin">Logins pass for longer, because a client without a valid token cannot renew its leases.</param>
+    internal bool TryAdmit(bool isLogin = false)
     {
         if (!_options.RefusesCalls)
             return true;
         lock (_lock)
         {
-            if (!IsBehind)
+            if (!IsBehind || (isLogin && _counts.QueuedBytes < _options.LoginBytes))
                 return true;
             BeginGap();
             _counts = _counts with { Refused = _counts.Refused + 1 };

@@ -89,9 +89,10 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     private GrpcStatus AdmitRequest(GrpcCall call)
     {
-        if (!IsAudited(AuditedMethods.Of(call.Method).Rule, call.Request))
+        var method = AuditedMethods.Of(call.Method);
+        if (!IsAudited(method.Rule, call.Request))
             return GrpcStatus.OK;
-        if (!queue.TryAdmit())
+        if (!queue.TryAdmit(isLogin: method.Request == AuthenticateRequest.Parser))
             return StatusOf(KvStoreErrors.AuditLogBehind);
         call.State = Describe(call);
         return GrpcStatus.OK;
