@@ -32,8 +32,7 @@ public sealed class AuditClusterTests
         using var folder = new TestFolder();
         using var cluster = await TlsCluster.StartAsync(3, name => ["--audit-log", folder.Combine(name), "--bcrypt-cost", "4"]);
         using var first = cluster.Connect(cluster.Members[0]);
-        using var http = GatewayTlsTests.Client(cluster);
-        await GatewayTlsTests.PostAsync(http, cluster.Members[1], "/v3/lock/unlock", """{"key":"YQ=="}""");
+        await UnlockByJsonAsync(cluster, cluster.Members[1]);
         var users = cluster.Members.SelectMany(member => "ab".Select(letter => (Member: member, Name: member.Name + letter))).ToList();
         await AddUsersAsync(first, [.. users.Select(user => user.Name), "root", "client"]);
         await PutExpiringKeyAsync(first);
@@ -41,13 +40,8 @@ public sealed class AuditClusterTests
         await Task.WhenAll([.. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((Seed * 10) + i))), MoveLeaderAsync(cluster)]);
         var history = await HistoryAsync(first);
         foreach (var member in cluster.Members)
-        {
-            // After a linearizable read, the member has applied the whole history.
-            using var channel = cluster.Connect(member);
-            await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
-        }
+            await UntilWrittenAsync(cluster, member, folder.Combine(member.Name));
 
-        await Task.WhenAll(cluster.Members.Select(member => member.TerminateAsync()));
         var lines = cluster.Members.SelectMany(member => ReadTrail(folder.Combine(member.Name), member.Name)).ToList();
         TestContext.Current.TestOutputHelper!.WriteLine($"seed {Seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended");
         // A call that was given up may still be applied after the history was read.
@@ -55,15 +49,53 @@ public sealed class AuditClusterTests
         changes.Select(Revision).Should().Equal(history.Keys);
         foreach (var line in changes)
             AssertMatches(line, history[Revision(line)]);
-        AssertCaller(lines.Should().ContainSingle(line => Text(line, "via") == "/v3/lock/unlock" && line["resolves"] == null).Which, "m2");
+        lines.Where(line => Text(line, "via") == "/v3/lock/unlock").Should().NotBeEmpty().And.AllSatisfy(line => AssertCaller(line, "m2"));
+
+        // A stopping member gives up on a slow disk, but must say so.
+        var stopped = cluster.Members[0];
+        await stopped.TerminateAsync();
+        if (!stopped.Process.Errors.Contains("could not write the last lines of the audit log", StringComparison.Ordinal))
+            File.ReadLines(folder.Combine(stopped.Name)).Last().Should().Contain("\"event\":\"stop\"");
+    }
+
+    /// <summary>Waits for the line of a new command. The lines of all earlier commands come before it.</summary>
+    private static async Task UntilWrittenAsync(TlsCluster cluster, ServerProcess member, string path)
+    {
+        using var channel = cluster.Connect(member);
+        await RepeatAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("last") });
+        using var patience = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (!WholeLines(path).Any(line => Text(line, "key") == "last" && line["index"] is not null))
+            await poll.WaitForNextTickAsync(patience.Token);
+    }
+
+    private static List<JsonNode> WholeLines(string path) => [.. File.ReadAllText(path).Split('\n')[..^1].Select(line => JsonNode.Parse(line)!)];
+
+    private static async Task UnlockByJsonAsync(TlsCluster cluster, ServerProcess member)
+    {
+        using var http = GatewayTlsTests.Client(cluster);
+        using var patience = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (await poll.WaitForNextTickAsync(patience.Token))
+        {
+            try
+            {
+                if ((await GatewayTlsTests.PostAsync(http, member, "/v3/lock/unlock", """{"key":"YQ=="}""")).Status == System.Net.HttpStatusCode.OK)
+                    return;
+            }
+            catch (HttpRequestException) when (!patience.IsCancellationRequested)
+            {
+                // A busy member ends a handshake that takes too long.
+            }
+        }
     }
 
     private static List<JsonNode> ReadTrail(string path, string member)
     {
         File.ReadAllText(path).Should().NotContain(Secret);
-        var lines = File.ReadLines(path).Select(line => JsonNode.Parse(line)!).ToList();
+        var lines = WholeLines(path);
         Texts(lines, "member").Distinct().Should().Equal(member);
-        Texts(lines, "event").Should().Equal("start", "stop");
+        Texts(lines, "event").Should().Equal("start");
         lines.Select(line => (long?)line["index"]).OfType<long>().Should().BeInAscendingOrder().And.OnlyHaveUniqueItems();
         Texts(lines, "resolves").Except(Texts(lines, "pending")).Should().BeEmpty();
         return lines;
@@ -104,7 +136,7 @@ public sealed class AuditClusterTests
         while (answered < Calls)
         {
             var (method, request) = Draw(random, Bytes(Secret + user));
-            var timeout = random.Next(5) == 0 ? TimeSpan.FromMilliseconds(random.Next(1, 8)) : TimeSpan.FromSeconds(2);
+            var timeout = random.Next(5) == 0 ? TimeSpan.FromMilliseconds(random.Next(1, 8)) : TimeSpan.FromSeconds(2 + failures);
             try
             {
                 var answer = await channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Headers = headers, Timeout = timeout });

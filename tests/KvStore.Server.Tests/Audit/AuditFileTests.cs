@@ -44,6 +44,22 @@ public sealed class AuditFileTests : IDisposable
     }
 
     [Fact]
+    public async Task FailedRotation_IsLoggedOnce_LosesNoLine_AndIsRepeated()
+    {
+        var lines = new LoggedLines();
+        using var logger = lines.CreateLogger();
+        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 2 }, new SteppingTime(), logger);
+        // The names of the first two attempts are taken.
+        foreach (var second in "12")
+            await File.WriteAllTextAsync(_folder.Combine($"audit-1970-01-01T00-00-0{second}.000.log"), "old\n");
+        foreach (var letter in "abcd")
+            file.Append([(byte)letter, (byte)'\n']);
+        await file.Tidied;
+        lines.Take().Should().ContainSingle().Which.Should().Contain("cannot rotate the audit log");
+        Directory.GetFiles(_folder.Path).Order(StringComparer.Ordinal).Select(File.ReadAllText).Should().Equal("old\n", "old\n", "a\nb\nc\n", "d\n");
+    }
+
+    [Fact]
     public void DeletedDirectory_IsLoggedOnce_AndTheFileComesBackWithIt()
     {
         var lines = new LoggedLines();

@@ -22,4 +22,29 @@ public sealed class PeerMetricsTests
         text.ToString().Split('\n').Where(line => line.StartsWith("etcd_network_known_peers{", StringComparison.Ordinal)).Should().Equal(
             "etcd_network_known_peers{Local=\"a\",Remote=\"a\"} 1", "etcd_network_known_peers{Local=\"a\",Remote=\"b\"} 0");
     }
+
+    [Fact]
+    public async Task Scrape_WhilePeersAppear_DoesNotFail()
+    {
+        const int peers = 100;
+        var status = new NodeStatus { Cluster = new ClusterId(0xC), Self = new MemberId(0xA) };
+        var metrics = new PeerMetrics();
+        var adding = Task.Run(() =>
+        {
+            for (var round = 0; round < 2000; round++)
+            {
+                Volatile.Write(ref metrics, new PeerMetrics());
+                for (var peer = 1UL; peer <= peers; peer++)
+                    metrics.OnDisconnected(new MemberId(peer), default);
+                metrics.OnRoundTrip(new MemberId(1), TimeSpan.Zero);
+            }
+        });
+        for (var scrape = 0; scrape < 20_000 && !adding.IsCompleted; scrape++)
+            Volatile.Read(ref metrics).WriteTo(new PrometheusText(), status, []);
+        await adding;
+
+        var text = new PrometheusText();
+        metrics.WriteTo(text, status, []);
+        text.ToString().Split('\n').Count(line => line.StartsWith("etcd_network_disconnected_peers_total{", StringComparison.Ordinal)).Should().Be(peers);
+    }
 }
