@@ -19,6 +19,19 @@ public sealed class TopReportTests
     }
 
     [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 100)]
+    public void Prefix_OnlyOnAMemberThatIsBehind_IsEmptyUnlessRowsAreMissing(bool isTruncated, long bytes)
+    {
+        var newest = Member(revision: 9, seconds: 1);
+        newest.Answer!.Truncated = isTruncated;
+
+        var report = Report(null, Member(revision: 2, seconds: 1, Row("/deleted/", bytes: 100, writes: 3)), newest);
+
+        report.Prefixes.Select(line => (line.Bytes, line.Writes.Count)).Should().Equal((bytes, 3));
+    }
+
+    [Theory]
     [InlineData(1, 0)]
     [InlineData(3, 2)]
     [InlineData(40, 10)]

@@ -59,10 +59,12 @@ internal sealed class TopReport
         var lines = new Dictionary<ByteString, TopLine>();
         foreach (var answer in _answers)
         {
+            // If the newest answer is complete and lacks a row, that row's keys are deleted. A member that is behind still has them.
+            var hasSizes = ReferenceEquals(answer, _answers[0]) || _answers[0].Truncated;
             foreach (var row in table(answer))
             {
                 if (!lines.TryGetValue(row.Name, out var line))
-                    lines[row.Name] = line = new TopLine(row);
+                    lines[row.Name] = line = new TopLine(hasSizes ? row : new TopRow(row) { Keys = 0, Bytes = 0 });
                 line.Add(row, answer.WindowMicros);
             }
         }
