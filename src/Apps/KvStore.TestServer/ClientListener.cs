@@ -28,7 +28,7 @@ internal sealed class ClientListener : IAsyncDisposable
         {
             Stopping = _stopping.Token,
             Admit = call => NoPeers.AddsMember(call) ? NoPeers.Refusal : services.Admit(call),
-            OnFinished = services.Record,
+            OnFinished = (call, status) => services.Record(call, status, TimeProvider.System.GetTimestamp()),
         });
         var http = new HttpEndpoints(services, () => Metrics(services), variables: null, new JsonGateway(grpc), grpc.Options.Answers);
         _application = builder.Build();

@@ -59,7 +59,7 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
         Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(new HealthService(Table.HasService))]);
-        _recorder = calls.Stages is { } stages ? new CallRecorder(stages, options) : null;
+        _recorder = calls.Stages is { } stages ? new CallRecorder(stages, gateway.Identity, options) : null;
         _top = new TopService(node, gateway, _recorder, headers, options);
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);
@@ -88,7 +88,7 @@ public sealed class EtcdServices : IDisposable
     public GrpcStatus Admit(GrpcCall call) => _rules.Admit(call);
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service.</summary>
-    public void Record(GrpcCall call, GrpcStatus status) => _recorder?.OnFinished(call, status);
+    public void Record(GrpcCall call, GrpcStatus status, long ended) => _recorder?.OnFinished(call, status, ended);
 
     public void Dispose()
     {

@@ -76,7 +76,7 @@ internal sealed class ApiHost : IAsyncDisposable
         var app = builder.Build();
         var hooks = new GrpcMiddlewareOptions
         {
-            OnFinished = services.Record,
+            OnFinished = (call, status) => services.Record(call, status, options.Time.GetTimestamp()),
             Admit = services.Admit, Stopping = stopping.Token, Answers = answers ?? AnswerBudget.OfProcess(options.Time),
         };
         var middleware = new GrpcMiddleware(services.Table, options.Audit?.Observe(hooks) ?? hooks);

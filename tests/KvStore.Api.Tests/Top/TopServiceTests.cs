@@ -83,6 +83,56 @@ public sealed class TopServiceTests
     }
 
     [Fact]
+    public async Task Call_RefusedBeforeItsUserIsIdentified_CountsForThatUser()
+    {
+        await using var host = await AuthHost.StartAsync();
+        await host.RefusalAsync("writer", "KV/Put", new PutRequest(Put("k/invalid", "v")) { IgnoreValue = true });
+
+        var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/invalid"));
+
+        Sorted(report.Users, row => $"{row.Errors}").Should().Equal("writer 1");
+    }
+
+    [Fact]
+    public async Task Write_InADeeplyNestedTransaction_IsCounted()
+    {
+        await using var host = await ApiHost.StartAsync();
+        var op = Write("deep/k");
+        for (var level = 0; level < StateMachine.RequestValidator.NestedTxnsMax; level++)
+            op = new RequestOp { RequestTxn = new TxnRequest { Success = { op } } };
+        await host.Channel.UnaryAsync(ApiHost.Path("KV/Txn"), op.RequestTxn.ToByteArray(), new CallOptions());
+
+        Sorted((await host.CallAsync<TopResponse>(TopService.Path, Request())).Prefixes, row => $"{row.Writes}").Should().Equal("deep/ 1");
+    }
+
+    [Fact]
+    public async Task Requests_WithRandomDamage_CountOnceEach()
+    {
+        await using var host = await ApiHost.StartAsync();
+        var (random, errors) = (new Prng(5), 0);
+        var inner = new TxnRequest { Compare = { new Compare { Key = Bytes("c") } }, Success = { Read("r") }, Failure = { Write("f") } };
+        var txn = new TxnRequest { Success = { new RequestOp { RequestTxn = inner }, Write("w") } };
+        string[] methods = ["KV/Txn", "KV/Txn", "KV/Txn", "KV/Put", "KV/Range", "KV/DeleteRange"];
+        for (var step = 0; step < 300; step++)
+        {
+            var bytes = txn.ToByteArray();
+            bytes[random.Below(bytes.Length)] ^= (byte)(1 << random.Below(8));
+            try
+            {
+                await host.Channel.UnaryAsync(ApiHost.Path(methods[step % methods.Length]), bytes, new CallOptions());
+            }
+            catch (Grpc.GrpcException)
+            {
+                errors++;
+            }
+        }
+
+        var total = (await host.CallAsync<TopResponse>(TopService.Path, Request())).Total;
+
+        (total.Calls, total.Errors).Should().Be((300, errors));
+    }
+
+    [Fact]
     public async Task Watchers_AreCountedByPrefixUserAndClient_UntilCancelled()
     {
         await using var host = await AuthHost.StartAsync();

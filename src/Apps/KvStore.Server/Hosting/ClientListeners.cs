@@ -45,9 +45,12 @@ internal sealed class ClientListeners : IAsyncDisposable
             },
             OnFinished = (call, status) =>
             {
-                calls.OnFinished(call, status);
-                services.Record(call, status);
-                metrics.Slow.OnFinished(call, status);
+                // Reading the clock is a large part of the cost of these three, so they share one reading.
+                var ended = TimeProvider.System.GetTimestamp();
+                var took = TimeProvider.System.GetElapsedTime(call.Arrived, ended);
+                calls.OnFinished(call, status, took);
+                services.Record(call, status, ended);
+                metrics.Slow.OnFinished(call, status, took);
             },
             OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         };

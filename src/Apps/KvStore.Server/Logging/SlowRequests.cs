@@ -19,11 +19,10 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
     /// <summary>How many reads, commands and writes to the store took longer than their limit.</summary>
     public long SlowApplies => Interlocked.Read(ref _slowApplies);
 
-    public void OnFinished(GrpcCall call, GrpcStatus status)
+    public void OnFinished(GrpcCall call, GrpcStatus status, TimeSpan took)
     {
         if (call.Method.Shape != RpcShape.Unary)
             return;
-        var took = call.Elapsed;
         if (took > applyLimit && ReadPrefix(call) is { } prefix)
             WarnOfApply(took, prefix, TextOf(call), string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}"));
         if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested)

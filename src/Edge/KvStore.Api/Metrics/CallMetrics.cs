@@ -41,9 +41,8 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private readonly ConcurrentDictionary<string, long> _streamFailures = new(StringComparer.Ordinal);
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>.</summary>
-    public void OnFinished(GrpcCall call, GrpcStatus status)
+    public void OnFinished(GrpcCall call, GrpcStatus status, TimeSpan took)
     {
-        var took = call.Elapsed;
         if (measuresTime && !call.IsNested)
             _times[call.Method].Observe(took);
         if (_requests.TryGetValue(call.Method.Path, out var times))

@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Api;
 
 /// <summary>Records each finished call for the Top service. It allocates only for a call that is among the slowest. Any thread.</summary>
-internal sealed class CallRecorder(StageClock stages, ApiOptions options)
+internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, ApiOptions options)
 {
     private const int AddressBytesMax = 16;
 
@@ -16,16 +16,17 @@ internal sealed class CallRecorder(StageClock stages, ApiOptions options)
 
     public SlowestCalls Slowest { get; } = new(options.Time);
 
-    public void OnFinished(GrpcCall call, GrpcStatus status)
+    public void OnFinished(GrpcCall call, GrpcStatus status, long now)
     {
         var kind = KindOf(call.Method);
         if (kind == OpKind.None && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path))
             return;
-        var now = options.Time.GetTimestamp();
+        // Some calls are refused before their user is identified. An invalid token is not checked twice.
+        var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated ? call.User : identity.UserOf(call);
         Span<byte> client = stackalloc byte[AddressBytesMax];
         client = client[..WriteClient(call, client)];
-        Span<byte> user = call.User is null ? default : stackalloc byte[TopOptions.NameBytesMax];
-        user = user[..WriteUser(call.User, user)];
+        Span<byte> user = name is null ? default : stackalloc byte[TopOptions.NameBytesMax];
+        user = user[..WriteUser(name, user)];
         var uses = new CallUses(Uses, now, client, user, call, status.IsOK);
         var key = uses.AddAll(kind, call.Request);
         if (!Slowest.Accepts(now, now - call.Arrived) || WaitsByDesign(call, status))

@@ -6,9 +6,6 @@ namespace KvStore.Api;
 /// <summary>Adds the reads and writes of one call to the buffer. The request may be malformed, because refused calls count too.</summary>
 internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> client, ReadOnlySpan<byte> user, GrpcCall call, bool isOk)
 {
-    /// <summary>Limits the recursion in a request that was refused for its depth. Deeper operations are not counted.</summary>
-    private const int NestingMax = 32;
-
     private readonly ReadOnlySpan<byte> _client = client;
     private readonly ReadOnlySpan<byte> _user = user;
     private ReadOnlySpan<byte> _firstKey;
@@ -34,7 +31,7 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
             Add(UseKinds.Write, put.Key, put.Key.Length + put.Value.Length);
         else if (kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(request, out var delete))
             Add(UseKinds.Write, delete.Key, 0);
-        else if (kind == OpKind.Txn && nesting < NestingMax && TxnFields.TryRead(request, out var txn))
+        else if (kind == OpKind.Txn && nesting <= RequestValidator.NestedTxnsMax && TxnFields.TryRead(request, out var txn))
             AddTxn(txn, nesting);
     }
 
