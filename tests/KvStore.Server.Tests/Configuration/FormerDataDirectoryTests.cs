@@ -13,6 +13,8 @@ public sealed class FormerDataDirectoryTests : IDisposable
     [Theory]
     [InlineData("name: {0}/m1\nData-Dir: {0}/new\n", "m1.etcd")]
     [InlineData("{{\"name\": \"x\",\n \"data-dir\": \"{0}/old\", \n \"DATA-DIR\": \"{0}/old\"}}", "old")]
+    [InlineData("{{\"name\":\"{0}/m1\",\"Data-Dir\":\"{0}/new\"}}", "m1.etcd")]
+    [InlineData("{{\"log-level\":\"warn\",\"data-dir\":\"{0}/old\",\"name\":\"x\"}}", "old")]
     [InlineData("data-dir: {0}/M\u00fcller\n", "M\ufffdller")]
     public void DataWhereTheFormerVersionPutThem_AreNamed(string file, string former)
     {

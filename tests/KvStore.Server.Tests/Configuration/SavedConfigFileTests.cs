@@ -61,6 +61,7 @@ public sealed class SavedConfigFileTests : IDisposable
         ["a URL twice"] = Replaced("http://127.0.0.1:2", "http://127.0.0.1:2,http://127.0.0.1:2"),
         ["a key twice with one value"] = static text => Utf8(text + "name: m1\n"),
         ["a key twice: the last counts"] = static text => Utf8("name: other\n" + text),
+        ["a key twice, first without a value"] = static text => Utf8("data-dir:\n" + text),
         ["a block from elsewhere"] = static text => Utf8(text.Replace("peer-transport-security:", "client-transport-security: &names", StringComparison.Ordinal) + "peer-transport-security:\n  <<: *names\n"),
         ["JSON"] = static text => Utf8(string.Join(",\n", text.Split('\n')[1..11].Select(static line => line.Split(": ") is [var key, var value] ? $"\"{key}\": \"{value}\"" : line)
             .Prepend("{\"peer-transport-security\": {\"allowed-cn\": [\"a\", \"b\"]}")) + "}"),
@@ -102,6 +103,8 @@ public sealed class SavedConfigFileTests : IDisposable
         ["a slip in a key"] = (Replaced("data-dir", "data-dri"), 3, "unknown key data-dri; did you mean data-dir?"),
         ["a slip in the key of a block"] = (Replaced("allowed-cn", "alowed-cn"), 13, "unknown key peer-transport-security.alowed-cn; did you mean peer-transport-security.allowed-cn?"),
         ["a long dash in a key"] = (Replaced("data-dir", "data–dir"), 3, "did you mean data-dir?"),
+        ["a key again, without its value"] = (static text => Utf8(text + "data-dir:\n"), 16, "data-dir has no value here, but has one in line 3"),
+        ["a key again, with an empty value"] = (static text => Utf8(text + "name: ''\n"), 16, "name has no value here, but has one in line 2"),
         ["two spellings of a key"] = (static text => Utf8("Name: other\n" + text), 3, "name is also in line 1, as Name, with another value"),
         ["a line of dashes between settings"] = (Replaced("log-level", "---\nlog-level"), 8, "starts a second document"),
         ["a block that is none"] = (Replaced("peer-transport-security:\n  allowed-cn:\n    - a\n    - b", "peer-transport-security: yes"), 12, "expected keys and values in indented lines below it"),
@@ -164,6 +167,17 @@ public sealed class SavedConfigFileTests : IDisposable
         var path = _folder.Combine("etcd.yml");
         File.WriteAllText(path, "data-dir: data\n" + line);
         ConfigFile.Read(path).Warnings.Should().ContainSingle().Which.Should().EndWith(warning);
+    }
+
+    /// <summary>Packages install such files, and etcd starts with them.</summary>
+    [Theory]
+    [InlineData("")]
+    [InlineData("# data-dir: data\n")]
+    public void File_ThatSetsNothing_GetsAWarning(string text)
+    {
+        var path = _folder.Combine("etcd.yml");
+        File.WriteAllText(path, text);
+        ConfigFile.Read(path).Warnings.Should().Equal($"the configuration file {path} is empty; using the defaults");
     }
 
     private static byte[] Utf8(string text) => Encoding.UTF8.GetBytes(text);

@@ -53,6 +53,25 @@ public sealed class TypedValueTests
     [Fact]
     public void Variable_ThatNamesADirectoryWithACarriageReturn_IsThatDirectory() => AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\r");
 
+    /// <summary>An earlier release has put the data there.</summary>
+    [Fact]
+    public void Variable_ThatNamesADirectoryWithLostBytes_IsThatDirectory() => AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\uFFFD");
+
+    /// <summary>.NET gives the program this text for "Müller" in Latin-1.</summary>
+    [Theory]
+    [InlineData("data-dir", "ETCD_DATA_DIR")]
+    [InlineData("wal-dir", "ETCD_WAL_DIR")]
+    [InlineData("name", "ETCD_NAME")]
+    public void Directory_WithBytesThatAreNotUtf8_IsRefused(string flag, string variable)
+    {
+        const string Reason = "it has a character that is not UTF-8; write it in UTF-8";
+        Invoking(() => Read([$"--{flag}=M\uFFFDller"])).Should().ThrowExactly<ConfigurationException>().WithMessage($"* for flag -{flag}: {Reason}");
+        Invoking(() => Read([], (variable, "M\uFFFDller"))).Should().ThrowExactly<ConfigurationException>().WithMessage($"* for {variable}: {Reason}");
+    }
+
+    [Fact]
+    public void DataDirectory_ThatIsEmpty_IsTheDefault() => Read(["--name=m1", "--data-dir="]).DataDirectory.Should().Be("m1.etcd");
+
     private static void AssertIsThatDirectory(string quoted)
     {
         var made = Directory.CreateDirectory(quoted);

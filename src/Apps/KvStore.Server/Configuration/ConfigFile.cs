@@ -86,11 +86,16 @@ internal sealed class ConfigFile
             return;
         if (earlier.Key.Text != entry.Key.Text)
             throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"));
+        // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default back.
+        if (IsEmpty(entry.Value) && !IsEmpty(earlier.Value))
+            throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"));
         // etcd would drop the whole first block, and with it perhaps the check of certificates.
         if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && earlier.Value.Entries?.Any(first => entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true) == true)
             throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, with other keys; join the two blocks"));
         _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {key} is in lines {earlier.Key.Line} and {entry.Key.Line}; using the last one"));
     }
+
+    private static bool IsEmpty(ConfigNode value) => value.IsNull || value.Text is "";
 
     private void Take(string written, long line, ConfigNode value)
     {

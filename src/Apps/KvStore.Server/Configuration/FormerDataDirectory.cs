@@ -32,7 +32,8 @@ internal static partial class FormerDataDirectory
     private static string? ValueOf(string text, string key) =>
         Setting().Matches(text).LastOrDefault(match => match.Groups["key"].Value == key)?.Groups["value"].Value;
 
-    /// <summary>A key and its value in YAML or JSON, without quotation marks and comments.</summary>
-    [GeneratedRegex("""^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$""", RegexOptions.Multiline)]
+    /// <summary>A key and its value, without quotation marks and comments: in a line of its own, or among others in JSON.</summary>
+    [GeneratedRegex("""^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$"""
+        + """|[{,][ \t]*"(?<key>data-dir|name)"\s*:\s*"(?<value>[^\r\n"]+)["]""", RegexOptions.Multiline)]
     private static partial Regex Setting();
 }

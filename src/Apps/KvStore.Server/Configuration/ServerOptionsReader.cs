@@ -27,13 +27,15 @@ internal static class ServerOptionsReader
     private static ServerOptions ReadAll(Settings settings)
     {
         var name = settings.Get(NameFlag);
-        var dataDirectory = settings.IsSet(DataDirFlag) ? settings.Get(DataDirFlag) : name + ".etcd";
+        var dataDirectory = settings.IsSet(DataDirFlag) && ReadDirectory(settings, DataDirFlag) is { } given
+            ? given
+            : WithoutLostBytes(settings, NameFlag, name + ".etcd");
         if (settings.ConfigFilePath is { } file)
             FormerDataDirectory.Check(file, dataDirectory);
         var (heartbeat, election) = ReadTimes(settings);
         CheckFormerChoices(settings);
         var advertisePeer = ReadAdvertised(settings, InitialAdvertisePeerUrlsFlag, ListenPeerUrlsFlag);
-        var walDirectory = settings.Get(WalDirFlag) is { Length: > 0 } directory ? directory : null;
+        var walDirectory = ReadDirectory(settings, WalDirFlag);
         var cluster = ReadClusterOfNewMember(settings, name, advertisePeer, walDirectory ?? Path.Combine(dataDirectory, "member", "wal"));
         // As in etcd, this applies only to flags and variables. A file without the key means the default.
         if (settings.ConfigFilePath is null && settings.IsSet(ListenClientUrlsFlag) && !settings.IsSet(AdvertiseClientUrlsFlag))
@@ -109,6 +111,19 @@ internal static class ServerOptionsReader
             Memory = MemoryBudget.Of(settings.Get(MemoryBytesFlag), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
         };
     }
+
+    /// <summary>Null for an empty value, which an unset variable of the shell leaves. etcd then uses the default, too.</summary>
+    private static string? ReadDirectory(Settings settings, ServerFlag<string> flag) =>
+        settings.Get(flag) is { Length: > 0 } directory ? WithoutLostBytes(settings, flag, directory) : null;
+
+    /// <summary>
+    /// .NET reads bytes of arguments and variables that are not UTF-8 as U+FFFD, so the member would start empty in another directory. If that
+    /// directory exists, an earlier release has put the data there.
+    /// </summary>
+    private static string WithoutLostBytes(Settings settings, ServerFlag flag, string directory) =>
+        directory.Contains('\uFFFD', StringComparison.Ordinal) && !Directory.Exists(directory)
+            ? throw settings.Invalid(flag, "it has a character that is not UTF-8; write it in UTF-8")
+            : directory;
 
     private static (TimeSpan Heartbeat, TimeSpan Election) ReadTimes(Settings settings)
     {
