@@ -30,7 +30,7 @@ public sealed class SearchListTests
     {
         using var names = new NameServer();
         names.Add("_etcd-server._tcp.etcd.svc.cluster.local", ("127.0.0.1", 2380));
-        var lookup = new DnsServiceLookup([names.Endpoint], SearchList.Read(_kubernetes, "host"));
+        var lookup = DnsServiceLookup.Of(_kubernetes, "host", names.Endpoint.Port);
         (await lookup.FindAsync("_etcd-server._tcp.etcd", CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(20))).Should().Equal(new SrvRecord("127.0.0.1", 2380, Priority: 1, Weight: 1));
         names.Asked.Should().Be(2);
     }
@@ -41,7 +41,7 @@ public sealed class SearchListTests
     {
         using var names = new NameServer { RefusedFirst = 2 };
         names.Add("_etcd-server._tcp.etcd.svc.cluster.local", ("127.0.0.1", 2380));
-        var lookup = new DnsServiceLookup([names.Endpoint], SearchList.Read(_kubernetes, "host"));
+        var lookup = DnsServiceLookup.Of(_kubernetes, "host", names.Endpoint.Port);
         (await lookup.FindAsync("_etcd-server._tcp.etcd", CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(20))).Should().ContainSingle();
     }
 }

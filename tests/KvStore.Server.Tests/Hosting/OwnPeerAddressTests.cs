@@ -23,4 +23,14 @@ public sealed class OwnPeerAddressTests
         settings.Gates.IsEnabled("SetMemberLocalAddr").Should().BeTrue();
         settings.Warnings.Should().NotContain(warning => warning.Contains("has no effect", StringComparison.Ordinal));
     }
+
+    [Theory]
+    [InlineData("true", "192.0.2.1")]
+    [InlineData("false", null)]
+    public void Gate_DecidesTheAddressOfThePeerTransport(string gate, string? expected)
+    {
+        var line = ServerCommandLine.Read(["--set-member-localaddr=" + gate, "--initial-advertise-peer-urls=http://192.0.2.1:2380", "--initial-cluster=default=http://192.0.2.1:2380"]);
+        var options = ServerOptionsReader.Read(Settings.Join(line, new Dictionary<string, string>()));
+        (KvServer.PeerOptions(options, cluster: default, self: default).LocalAddress?.ToString()).Should().Be(expected);
+    }
 }

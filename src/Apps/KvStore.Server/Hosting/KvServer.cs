@@ -164,7 +164,7 @@ internal sealed class KvServer : IAsyncDisposable
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
 
-        _network = new PeerNetwork(PeerOptions(_node.Status), PeerObservers());
+        _network = new PeerNetwork(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self), PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
@@ -216,14 +216,14 @@ internal sealed class KvServer : IAsyncDisposable
             new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync).SyncDirectory(parent);
     }
 
-    private PeerTransportOptions PeerOptions(NodeStatus status) => new()
+    internal static PeerTransportOptions PeerOptions(ServerOptions options, ClusterId cluster, MemberId self) => new()
     {
-        Cluster = status.Cluster,
-        Self = status.Self,
-        SelfUrls = _options.AdvertisePeer,
-        LocalAddress = _options.Gates.IsEnabled("SetMemberLocalAddr") ? OwnPeerAddress.Of(_options.AdvertisePeer) : null,
+        Cluster = cluster,
+        Self = self,
+        SelfUrls = options.AdvertisePeer,
+        LocalAddress = options.Gates.IsEnabled("SetMemberLocalAddr") ? OwnPeerAddress.Of(options.AdvertisePeer) : null,
         Seed = Entropy.NextSeed(),
-        Tls = TlsSetup.ForPeers(_options),
+        Tls = TlsSetup.ForPeers(options),
     };
 
     private PeerEvents PeerObservers()

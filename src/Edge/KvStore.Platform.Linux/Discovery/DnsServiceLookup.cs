@@ -23,19 +23,21 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(5);
     private const int Rounds = 2;
 
-    /// <summary>Uses this machine's name servers. As in the C library, the default is a local server.</summary>
-    public static DnsServiceLookup OfThisMachine()
+    /// <summary>Uses this machine's name servers and search list.</summary>
+    public static DnsServiceLookup OfThisMachine() => Of(File.Exists(ResolverFile) ? File.ReadAllLines(ResolverFile) : [], Dns.GetHostName(), NameServerPort);
+
+    /// <summary>Uses the lines of a resolv.conf. As in the C library, the default is a local server.</summary>
+    public static DnsServiceLookup Of(string[] lines, string hostName, int port)
     {
-        var lines = File.Exists(ResolverFile) ? File.ReadAllLines(ResolverFile) : [];
         var servers = new List<IPEndPoint>();
         foreach (var line in lines)
         {
             var words = line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
             if (words is ["nameserver", var address, ..] && IPAddress.TryParse(address, out var parsed))
-                servers.Add(new IPEndPoint(parsed, NameServerPort));
+                servers.Add(new IPEndPoint(parsed, port));
         }
 
-        return new DnsServiceLookup(servers.Count > 0 ? servers : [new IPEndPoint(IPAddress.Loopback, NameServerPort)], SearchList.Read(lines, Dns.GetHostName()));
+        return new DnsServiceLookup(servers.Count > 0 ? servers : [new IPEndPoint(IPAddress.Loopback, port)], SearchList.Read(lines, hostName));
     }
 
     /// <summary>
