@@ -109,14 +109,15 @@ public readonly record struct NodeCounters
 /// <summary>The applied state without the key space, for other threads. It is replaced as a whole after each commit.</summary>
 /// <param name="Alarms">The active alarms.</param>
 /// <param name="RetainedBytes">The size of all stored pairs in bytes, including old versions that no compaction has removed.</param>
-public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedBytes)
+/// <param name="Leases">The number of leases. They count for the size, or a client that leaks them would never reach the quota.</param>
+public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedBytes, int Leases)
 {
     /// <summary>
     /// The size of the database, as published in metrics, used in alerts and compared with the quota. It is not the size of the
     /// files: they are compressed, and they keep removed records until a merge. With a quota on the files, writes would be refused
     /// for reasons that clients cannot see. Never zero, because clients divide by it.
     /// </summary>
-    public long DatabaseBytes => Math.Max(RetainedBytes, 1);
+    public long DatabaseBytes => Math.Max(RetainedBytes + (Leases * Quota.LeaseGrantCostBytes), 1);
 
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }

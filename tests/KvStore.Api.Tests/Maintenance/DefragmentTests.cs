@@ -92,6 +92,21 @@ public sealed class DefragmentTests : IAsyncLifetime
         (await StatusAsync(host)).DbSize.Should().BeInRange(100_000, 110_000);
     }
 
+    [Fact]
+    public async Task Leases_WithoutKeys_CountForTheSizeAndTheQuota()
+    {
+        var options = _options with { QuotaBytes = 200 };
+        var calls = new PendingCalls(options);
+        await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options);
+        for (var id = 1; id <= 3; id++)
+            await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = id, TTL = 3600 });
+        (await StatusAsync(host)).DbSize.Should().Be(3 * 64);
+        (await host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).Should().Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
+
+        await host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 1 });
+        (await StatusAsync(host)).DbSize.Should().Be(2 * 64);
+    }
+
     [Theory]
     [InlineData(0, 2147483648)]
     [InlineData(-1, -1)]

@@ -57,7 +57,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public long RetainedBytes { get; set; }
 
-    public AppliedStatus Applied => new(_applier.Alarms.Alarms, RetainedBytes) { Counts = _applier.Counts };
+    public AppliedStatus Applied => new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count) { Counts = _applier.Counts };
 
     public AuthTable Auth => _applier.Auth;
 

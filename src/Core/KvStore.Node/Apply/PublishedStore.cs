@@ -15,7 +15,7 @@ internal sealed class PublishedStore(OpenStore store)
 {
     private volatile OpenStore _current = store;
 
-    private volatile AppliedStatus _applied = new([], 0);
+    private volatile AppliedStatus _applied = new([], 0, 0);
 
     private volatile AuthTable _announced = AuthTable.Empty;
 
@@ -63,7 +63,7 @@ internal sealed class PublishedStore(OpenStore store)
     public void Publish(Applier applier)
     {
         var writer = _current.Mvcc.Writer;
-        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
+        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
         Announce(applier);
         _auth = applier.Auth;
         _limits = applier.Limits;
