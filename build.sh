@@ -247,7 +247,7 @@ run() {
   local arguments=("$@")
   case " $* " in
     *" --data-dir"* | *" -data-dir"*) ;;
-    *) arguments+=(--data-dir "$PWD/default.kvstore") ;;
+    *) [ -n "${ETCD_DATA_DIR:-}" ] || arguments+=(--data-dir "$PWD/default.kvstore") ;;
   esac
   cat >&2 <<TXT
 
