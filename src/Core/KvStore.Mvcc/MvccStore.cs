@@ -74,5 +74,5 @@ public sealed record MvccOptions
     /// The maximum number of bytes that one command may add to the batch. A batch is one array, which is limited to 2 GiB, and it
     /// also contains some MiB of earlier commands. The value decides whether a command succeeds, so it must be the same on all members.
     /// </summary>
-    public long CommandBytesMax { get; init; } = int.MaxValue - (64L << 20);
+    public long ChangeBytesMax { get; init; } = int.MaxValue - (64L << 20);
 }

@@ -35,7 +35,7 @@ public sealed class MvccWriter : MvccReader
         _state = state;
         _slabs = state.Slabs;
         _blocks = new EventBlocks(options.EventBlockBytes);
-        CommandBytesMax = options.CommandBytesMax;
+        ChangeBytesMax = options.ChangeBytesMax;
     }
 
     /// <summary>The revision of the last transaction, or of the current one if it has changed something.</summary>
@@ -58,7 +58,7 @@ public sealed class MvccWriter : MvccReader
     private protected override IndexRoot Root => _state.Tree.Root;
 
     /// <summary>The maximum number of bytes that one command may add to the batch. The caller must check this before the first change.</summary>
-    public long CommandBytesMax { get; }
+    public long ChangeBytesMax { get; }
 
     /// <summary>The maximum number of bytes that a put adds to the batch, including a later deletion of the key in the same command.</summary>
     public static long BytesOfPut(int keyBytes, long valueBytes) => PutBytesMax + (2L * keyBytes) + valueBytes + BytesOfDelete(keyBytes);

@@ -5,7 +5,7 @@ public interface ILane<in TMessage>
 {
     /// <summary>Adds a message. False if the lane is full: the caller must slow down or refuse its own caller. Any thread.</summary>
     /// <remarks>Never waits for space. It may run the lane's handler on this thread, as <see cref="LaneRunPolicy"/> allows; a
-    /// shared thread never waits for a disk here.</remarks>
+    /// shared thread never waits for a sync of the log here.</remarks>
     /// <param name="message">The message for the lane's handler.</param>
     /// <param name="poster">What the calling thread serves. If the thread handles a whole batch, the value of the first message applies.</param>
     bool TryPost(TMessage message, PostingThread poster = PostingThread.Caller);
@@ -67,8 +67,8 @@ public enum LaneRunPolicy
     LoneCallers,
 
     /// <summary>
-    /// Threads that serve one caller only, but not the threads of other lanes. For a handler whose work may take too long for
-    /// another lane to wait: deleting a range of a million keys, or a store that delays its writers.
+    /// Every thread that posts, but not the threads of other lanes, and the thread of the ticks only for a tick. For a handler whose
+    /// work may take too long for another lane to wait: deleting a range of a million keys, or a store that delays its writers.
     /// </summary>
     Callers,
 

@@ -75,7 +75,7 @@ public sealed class GrpcMiddleware
     private async Task RunAsync(GrpcCall call)
     {
         Begin(call);
-        var status = Admission(call);
+        var status = CheckCall(call);
         if (status.IsOK)
         {
             try
@@ -104,7 +104,7 @@ public sealed class GrpcMiddleware
         call.Span = CallSpans.Begin(call);
     }
 
-    private GrpcStatus Admission(GrpcCall call)
+    private GrpcStatus CheckCall(GrpcCall call)
     {
         // As in Go's server. The caller has given up already, so its request must have no effect.
         if (call.Timeout == TimeSpan.Zero)

@@ -19,7 +19,7 @@ internal sealed class Machine : IDisposable
 
     public Machine(ApplierOptions? options = null, ulong seed = 1, SimulatedStoreOptions? storeOptions = null, long? commandBytesMax = null)
     {
-        _keysOptions = commandBytesMax is { } bytes ? new MvccOptions { CommandBytesMax = bytes } : new MvccOptions();
+        _keysOptions = commandBytesMax is { } bytes ? new MvccOptions { ChangeBytesMax = bytes } : new MvccOptions();
         _options = options ?? new ApplierOptions();
         _provider = new SimulatedStoreProvider(new Prng(seed), storeOptions ?? new SimulatedStoreOptions());
         Open();

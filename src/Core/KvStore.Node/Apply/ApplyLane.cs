@@ -81,7 +81,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _now = _clock();
         foreach (var message in batch)
             Handle(message);
-        // The store is written. From here on, only short work follows (see PostsLast).
+        // Commit posts only after it has written the store, so only short work follows a post (see PostsLast).
         _endsBatch = true;
         Commit();
         ContinueSweep();

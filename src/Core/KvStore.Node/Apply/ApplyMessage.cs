@@ -15,7 +15,7 @@ internal abstract record ApplyMessage
         public static readonly Tick Next = new();
     }
 
-    /// <summary>Sent by the lane to itself: a lease may have expired between two ticks.</summary>
+    /// <summary>Sent by the lane's timer: a lease may have expired between two ticks.</summary>
     public sealed record LeasesDue : ApplyMessage
     {
         public static readonly LeasesDue Next = new();

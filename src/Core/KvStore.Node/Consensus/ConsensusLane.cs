@@ -13,8 +13,8 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// Invariants.
-/// N-2: a message that promises durable data is sent only by the Log lane, after the sync (D4). Messages in MessagesNow do not
-/// promise this.
+/// N-2: a message that promises durable data is sent only after the sync (D4): by the Log lane, or by this lane if all is synced
+/// already. Messages in MessagesNow do not promise this.
 /// N-3: entries go to the Log lane and to the Apply lane in the order of the Readies.
 /// N-4: a call gets one answer: a refusal from this lane, or the reply of the applied entry. It gets none if no member can know the result (R16).
 /// </remarks>
@@ -68,7 +68,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         // The restored state may already show that this member was removed; then no entry will report it again.
         CloseIfRemoved();
         CampaignIfAlone();
-        Publish();
+        PublishStatus();
     }
 
     /// <summary>All work in this lane is short.</summary>
@@ -79,7 +79,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         foreach (ref readonly var message in batch)
             Handle(message);
         if (!_publisher.IsDone)
-            Introduce(); // clients are waiting for this
+            ProposeOwnAttributes(); // clients are waiting for this
         if (_rolls.AreOpen)
             _rolls.Complete(_now);
         _reads.TryAsk(_raft, _now);
@@ -92,7 +92,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         ReportUnreachable();
         CompleteTransfer();
         _to.Flush();
-        Publish();
+        PublishStatus();
     }
 
     private void Handle(in ConsensusMessage message)
@@ -323,12 +323,12 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _reads.Expire(now);
         _changes.Tick(_peers.Members, now);
         _peers.Tick(now);
-        Introduce();
+        ProposeOwnAttributes();
         _status.OnTick(_raft);
         ReleaseHeld();
     }
 
-    private void Introduce()
+    private void ProposeOwnAttributes()
     {
         while (_publisher.Next(_peers.Cluster, _raft, _now) is { } command)
             _raft.Propose(command);
@@ -374,12 +374,12 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         _peers.Update(cluster);
         NoteWhetherLeaderGoes();
-        Publish();
+        PublishStatus();
     }
 
     private void NoteWhetherLeaderGoes() => _admission.IsLeaderGoing = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
 
-    private void Publish()
+    private void PublishStatus()
     {
         // Raft may have given up its leader since the last Ready. Without the time of that loss, calls would be refused at once.
         _status.OnLeaderChanged(_raft.Leader, _now);

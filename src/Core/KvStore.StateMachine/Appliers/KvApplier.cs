@@ -41,7 +41,7 @@ internal sealed class KvApplier
     {
         if (RequestValidator.Check(delete) is { } error)
             return error;
-        if (_writer.BytesOfDelete(delete.Key, delete.End) > _writer.CommandBytesMax)
+        if (_writer.BytesOfDelete(delete.Key, delete.End) > _writer.ChangeBytesMax)
             return EtcdErrors.RequestTooLarge;
         _writer.BeginTxn();
         var deleted = DeleteRange(delete);

@@ -49,7 +49,7 @@ internal sealed class LeaseApplier
             return EtcdErrors.LeaseNotFound;
         _keys.Clear();
         _leases.CopyKeysTo(lease, _keys);
-        if (BytesOfKeys() > _writer.CommandBytesMax)
+        if (BytesOfKeys() > _writer.ChangeBytesMax)
             return EtcdErrors.RequestTooLarge;
         _writer.BeginTxn();
         foreach (var key in _keys)

@@ -55,7 +55,7 @@ internal sealed class TxnApplier
         _bytes = 0;
         if (CheckBranch(txn) is { } error)
             return error;
-        if (_bytes + BytesOfRanges() > _writer.CommandBytesMax)
+        if (_bytes + BytesOfRanges() > _writer.ChangeBytesMax)
             return EtcdErrors.RequestTooLarge;
         if (_limits.Refusal(txn, _path) is { } exceeded)
             return exceeded;
