@@ -208,11 +208,15 @@ internal sealed class CallSender : IDisposable
         {
             // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
             var isOutage = failure is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded } or GrpcException { IsOfLogIn: true };
-            Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, failure.Message);
+            Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, WithEndpoint(failure));
             observed?.End(failure);
             throw;
         }
     }
+
+    /// <summary>A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.</summary>
+    private static string WithEndpoint(Exception failure) =>
+        failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException ? $"{failure.Message} (at {endpoint})" : failure.Message;
 
     private static Metadata HeadersWith(string? token, bool requireLeader = false, string? traceParent = null)
     {

@@ -73,6 +73,17 @@ public sealed class OutageTests
     }
 
     [Fact]
+    public async Task Write_WithoutALeader_IsLoggedWithTheEndpoint()
+    {
+        await using var member = await ScriptedMember.StartAsync(service => service.Unary(
+            ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"))));
+        using var log = new KeptLog();
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], Time = _time, LoggerFactory = log });
+        await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>().WithMessage("etcdserver: no leader");
+        log.Lines.Should().Contain($"Warning: /etcdserverpb.KV/Put failed: etcdserver: no leader (at {member.Endpoint})");
+    }
+
+    [Fact]
     public async Task Write_ThatTimesOutAtAMember_NamesIt_AndMayBeWritten()
     {
         await using var member = await ScriptedMember.StartAsync(service => service.Unary(
