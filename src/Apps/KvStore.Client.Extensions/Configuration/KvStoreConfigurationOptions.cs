@@ -8,7 +8,7 @@ public sealed record KvStoreConfigurationOptions
 
     /// <summary>
     /// The prefix of the configuration's keys. It is removed, and `/` becomes `:`. For example, with the prefix `app/`, the key
-    /// `app/Logging/LogLevel/Default` becomes `Logging:LogLevel:Default`.
+    /// `app/Logging/LogLevel/Default` becomes `Logging:LogLevel:Default`. Every key with this prefix becomes a setting, so keep other data out of it.
     /// </summary>
     public string Prefix { get; init; } = "";
 
@@ -25,7 +25,8 @@ public sealed record KvStoreConfigurationOptions
     public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Called after each failure to watch the keys, on a pool thread. The configuration does not change, and the watch is started again.
+    /// Called after each failure to load or watch the keys, by any thread. An interrupted watch counts as failed after 10 s. The configuration does not change,
+    /// and the watch is started again. An exception from this callback is logged and has no other effect.
     /// </summary>
     public Action<Exception>? OnFailure { get; init; }
 }

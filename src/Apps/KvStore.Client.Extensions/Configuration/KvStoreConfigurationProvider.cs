@@ -11,12 +11,19 @@ namespace KvStore.Client.Extensions;
 /// </summary>
 public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
+    /// <summary>An interruption of the watch is a failure after this time. An election or the restart of a member takes a few seconds.</summary>
+    private static readonly TimeSpan OutageTimeout = TimeSpan.FromSeconds(10);
+
     private readonly KvStoreConfigurationOptions _options;
     private readonly IKvClient _client;
     private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
+
+    // Guards the changes of Data, LastFailure and the follower, which is the task that watches the keys. A cancelled follower changes nothing.
+    private readonly Lock _gate = new();
+    private CancellationTokenSource? _followerStop;
+    private Task _follower = Task.CompletedTask;
     private volatile ILogger? _log;
-    private Task? _following;
 
     /// <param name="options">Which keys to read.</param>
     /// <param name="shared">The application's client. Null: the provider makes its own.</param>
@@ -37,19 +44,29 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// <exception cref="GrpcException">The cluster refused the read or did not answer in time, and the source is not optional.</exception>
     public override void Load()
     {
-        Revision? loaded = null;
-        try
+        GrpcException? failure = null;
+        var isNew = false;
+        // Revisions cannot tell which data is newer, because a restored cluster may have a lower one. So the lock is held during the read: no batch is
+        // applied meanwhile, and a new watch continues from the revision of the read.
+        lock (_gate)
         {
-            // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the caller's synchronization context.
-            loaded = Task.Run(LoadFirstAsync).GetAwaiter().GetResult();
-        }
-        catch (GrpcException failed) when (_options.IsOptional)
-        {
-            Report(failed);
+            Revision? loaded = null;
+            try
+            {
+                // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the caller's synchronization context.
+                loaded = Replace(Task.Run(ReadInTimeAsync).GetAwaiter().GetResult());
+            }
+            catch (GrpcException failed) when (_options.IsOptional)
+            {
+                (failure, isNew) = (failed, Remember(failed));
+            }
+
+            if (_options.ReloadsOnChange)
+                RestartFollower(loaded);
         }
 
-        if (_options.ReloadsOnChange)
-            _following ??= Task.Run(() => FollowAsync(loaded));
+        if (failure is not null)
+            Report(failure, isNew);
     }
 
     /// <summary>Stops watching and closes the connections.</summary>
@@ -58,8 +75,12 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         if (_closing.IsCancellationRequested)
             return;
         _closing.Cancel();
+        Task follower;
+        lock (_gate)
+            follower = _follower;
         // This does not take long. After it, the client is no longer used.
-        _following?.GetAwaiter().GetResult();
+        follower.GetAwaiter().GetResult();
+        _followerStop?.Dispose();
         _ownClient?.Dispose();
         _closing.Dispose();
     }
@@ -74,24 +95,42 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             Warn(failed);
     }
 
-    private void Report(Exception failed)
+    /// <summary>Returns true if the failure differs from the last one.</summary>
+    private bool Remember(Exception failed)
     {
         var isNew = LastFailure?.Message != failed.Message;
         LastFailure = failed;
+        return isNew;
+    }
+
+    private void Report(Exception failed, bool isNew)
+    {
         if (isNew)
             Warn(failed);
-        _options.OnFailure?.Invoke(failed);
+        CallOnFailure(failed);
+    }
+
+    private void CallOnFailure(Exception failed)
+    {
+        try
+        {
+            _options.OnFailure?.Invoke(failed);
+        }
+        catch (Exception thrown)
+        {
+            _log?.LogWarning(thrown, "OnFailure of the configuration with the prefix {Prefix} threw an exception", _options.Prefix);
+        }
     }
 
     private void Warn(Exception failed) => _log?.LogWarning("Cannot load the configuration with the prefix {Prefix}: {Reason}", _options.Prefix, failed.Message);
 
-    private async Task<Revision> LoadFirstAsync()
+    private async Task<RangeResult> ReadInTimeAsync()
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
         limit.CancelAfter(LongTimes.Limit(_options.LoadTimeout));
         try
         {
-            return await LoadAsync(limit.Token).ConfigureAwait(false);
+            return await ReadAsync(limit.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException late) when (limit.IsCancellationRequested)
         {
@@ -102,10 +141,12 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
     }
 
-    /// <summary>Replaces the configuration by the current keys, and returns their revision.</summary>
-    private async Task<Revision> LoadAsync(CancellationToken cancellationToken)
+    private Task<RangeResult> ReadAsync(CancellationToken cancellationToken) =>
+        _client.Kv.GetRangeAsync(KeyRange.Prefix(_options.Prefix), cancellationToken: cancellationToken);
+
+    /// <summary>Replaces the configuration by these keys, and returns their revision.</summary>
+    private Revision Replace(RangeResult held)
     {
-        var held = await _client.Kv.GetRangeAsync(KeyRange.Prefix(_options.Prefix), cancellationToken: cancellationToken).ConfigureAwait(false);
         var data = Empty();
         foreach (var entry in held.Entries)
             data[PathOf(entry.Key)] = entry.Value.ToString();
@@ -114,20 +155,40 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         return held.Revision;
     }
 
-    private async Task FollowAsync(Revision? loaded)
+    private void RestartFollower(Revision? loaded)
     {
-        while (!_closing.IsCancellationRequested)
+        _followerStop?.Cancel();
+        _followerStop?.Dispose();
+        _followerStop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
+        var (previous, stop) = (_follower, _followerStop.Token);
+        _follower = Task.Run(async () =>
+        {
+            // Load cannot wait for the previous follower, because a listener that this follower runs may be the caller of Load.
+            await previous.ConfigureAwait(false);
+            await FollowAsync(loaded, stop).ConfigureAwait(false);
+        });
+    }
+
+    private async Task FollowAsync(Revision? loaded, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
         {
             try
             {
                 if (loaded is not { } revision)
                 {
-                    revision = await LoadAsync(_closing.Token).ConfigureAwait(false);
+                    var held = await ReadAsync(stop).ConfigureAwait(false);
+                    lock (_gate)
+                    {
+                        stop.ThrowIfCancellationRequested();
+                        revision = Replace(held);
+                    }
+
                     Publish();
                 }
 
                 loaded = null;
-                await WatchAsync(revision).ConfigureAwait(false);
+                await WatchAsync(revision, stop).ConfigureAwait(false);
             }
             catch (CompactedException)
             {
@@ -136,25 +197,30 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             catch (Exception failed)
             {
                 // No failure may stop the watch or the process.
-                if (!await MayGoOnAsync(failed).ConfigureAwait(false))
+                if (!await MayGoOnAsync(failed, stop).ConfigureAwait(false))
                     return;
             }
         }
     }
 
-    private async Task WatchAsync(Revision revision)
+    private async Task WatchAsync(Revision revision, CancellationToken stop)
     {
-        var options = new WatchOptions { From = revision.Next };
-        await foreach (var batch in _client.Watch.WatchAsync(KeyRange.Prefix(_options.Prefix), options, _closing.Token).ConfigureAwait(false))
+        var options = new WatchOptions { From = revision.Next, OutageTimeout = OutageTimeout };
+        await foreach (var batch in _client.Watch.WatchAsync(KeyRange.Prefix(_options.Prefix), options, stop).ConfigureAwait(false))
         {
             if (batch.IsProgress)
                 continue;
-            var data = Empty();
-            foreach (var (path, value) in Data)
-                data[path] = value;
-            foreach (var change in batch.Events)
-                Apply(data, change);
-            Data = data;
+            lock (_gate)
+            {
+                stop.ThrowIfCancellationRequested();
+                var data = Empty();
+                foreach (var (path, value) in Data)
+                    data[path] = value;
+                foreach (var change in batch.Events)
+                    Apply(data, change);
+                Data = data;
+            }
+
             Publish();
         }
     }
@@ -169,7 +235,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         {
             // A listener of the application threw, for example because a value is invalid. Reading the same keys again would not help.
             _log?.LogWarning(refused, "The application did not accept the new configuration with the prefix {Prefix}", _options.Prefix);
-            _options.OnFailure?.Invoke(refused);
+            CallOnFailure(refused);
         }
     }
 
@@ -181,14 +247,20 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             data.Remove(PathOf(change.Key));
     }
 
-    private async Task<bool> MayGoOnAsync(Exception failed)
+    private async Task<bool> MayGoOnAsync(Exception failed, CancellationToken stop)
     {
-        if (_closing.IsCancellationRequested)
-            return false;
-        Report(failed);
+        bool isNew;
+        lock (_gate)
+        {
+            if (stop.IsCancellationRequested)
+                return false;
+            isNew = Remember(failed);
+        }
+
+        Report(failed, isNew);
         try
         {
-            await Task.Delay(LongTimes.Pause(_options.RetryPause), _options.Client.Time, _closing.Token).ConfigureAwait(false);
+            await Task.Delay(LongTimes.Pause(_options.RetryPause), _options.Client.Time, stop).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException)

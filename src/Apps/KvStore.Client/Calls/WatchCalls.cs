@@ -38,7 +38,7 @@ public sealed class WatchCalls : IWatchCalls
     /// <summary>Creates a watch from a message of etcd's API. The watch starts with the first read.</summary>
     /// <param name="request">What to watch.</param>
     /// <param name="requiresLeader">True: continue at another member if this one has no leader.</param>
-    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) => new(_sender, _prefix, request, requiresLeader);
+    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) => new(_sender, _prefix, request, requiresLeader, outageTimeout: null);
 
     async Task<IKeyWatch> IWatchCalls.StartAsync(KeyRange range, WatchOptions? options, CancellationToken cancellationToken) =>
         await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
@@ -60,6 +60,6 @@ public sealed class WatchCalls : IWatchCalls
             request.Filters.Add(WatchCreateRequest.Types.FilterType.Noput);
         if (options.IgnoresDeletes)
             request.Filters.Add(WatchCreateRequest.Types.FilterType.Nodelete);
-        return Open(request, options.RequiresLeader);
+        return new Watcher(_sender, _prefix, request, options.RequiresLeader, options.OutageTimeout);
     }
 }

@@ -16,18 +16,21 @@ public sealed class Watcher
     private readonly KeyPrefix _prefix;
     private readonly WatchCreateRequest _request;
     private readonly bool _requiresLeader;
+    private readonly TimeSpan? _outageTimeout;
     private DuplexCall<WatchRequest, WatchResponse>? _stream;
     private string? _token;
     private bool _isTokenRefused;
     private int _refusals;
-    private string? _breakReason;
+    private GrpcException? _lastFailure;
+    private long? _interruptedAt;
 
-    internal Watcher(CallSender sender, KeyPrefix prefix, WatchCreateRequest request, bool requiresLeader)
+    internal Watcher(CallSender sender, KeyPrefix prefix, WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
     {
         _sender = sender;
         _prefix = prefix;
         _request = prefix.Add(request);
         _requiresLeader = requiresLeader;
+        _outageTimeout = outageTimeout;
     }
 
     /// <summary>
@@ -44,7 +47,7 @@ public sealed class Watcher
             using var stream = await OpenAsync(cancellationToken).ConfigureAwait(false);
             while (!canceled && stream is not null && await NextAsync(stream, cancellationToken).ConfigureAwait(false) is { } answer)
             {
-                (canceled, pauses, _breakReason) = (answer.Canceled, 0, null);
+                (canceled, pauses, _lastFailure, _interruptedAt) = (answer.Canceled, 0, null, null);
                 if (!Follow(answer) || (answer.Created && !answer.Canceled && confirmed))
                     continue;
                 confirmed |= answer.Created;
@@ -55,7 +58,8 @@ public sealed class Watcher
             if (canceled)
                 break;
             if (confirmed && pauses == 0)
-                _sender.Telemetry.OnWatchInterrupted(_request.StartRevision, _breakReason ?? "the member ended the stream");
+                _sender.Telemetry.OnWatchInterrupted(_request.StartRevision, _lastFailure?.Message ?? "the member ended the stream");
+            ThrowIfOutageIsTooLong();
             // A learner's refusal is no outage: the next endpoint gets its turn soon.
             await _sender.PauseAsync(_refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
         }
@@ -76,6 +80,20 @@ public sealed class Watcher
         }
     }
 
+    private void ThrowIfOutageIsTooLong()
+    {
+        if (_outageTimeout is not { } limit || _sender.Options.Time.GetElapsedTime(_interruptedAt ??= _sender.Options.Time.GetTimestamp()) < limit)
+            return;
+        throw new GrpcException(new GrpcStatus(StatusCode.Unavailable, $"the watch could not continue within {limit}"), inner: _lastFailure)
+        {
+            Endpoint = _lastFailure?.Endpoint,
+            // A stream does not know which endpoint answered it.
+            Detail = _lastFailure is { NeverSent: false, Endpoint: null } answered
+                ? $"{string.Join(" or ", _sender.Options.Endpoints)}: {answered.Message}"
+                : _sender.Reachability.Describe(_lastFailure),
+        };
+    }
+
     private async Task<DuplexCall<WatchRequest, WatchResponse>?> OpenAsync(CancellationToken cancellationToken)
     {
         DuplexCall<WatchRequest, WatchResponse>? stream = null;
@@ -92,6 +110,7 @@ public sealed class Watcher
         }
         catch (GrpcException failed) when (cancellationToken.IsCancellationRequested || MayOpenAnother(failed))
         {
+            _lastFailure = failed;
             stream?.Dispose();
             cancellationToken.ThrowIfCancellationRequested();
             return null;
@@ -121,7 +140,7 @@ public sealed class Watcher
         }
         catch (GrpcException failed) when (MayOpenAnother(failed))
         {
-            _breakReason = failed.Message;
+            _lastFailure = failed;
             // Drops received fragments, because the next stream starts with their revision.
             return null;
         }
@@ -201,6 +220,12 @@ public sealed record WatchOptions
     /// connected again.
     /// </summary>
     public bool RequiresLeader { get; init; } = true;
+
+    /// <summary>
+    /// How long an interrupted watch tries to continue. The first attempt that fails after this time ends the watch with a <see cref="GrpcException"/>, which
+    /// names the endpoints and the causes. Null: no limit.
+    /// </summary>
+    public TimeSpan? OutageTimeout { get; init => field = value == Timeout.InfiniteTimeSpan ? null : value; }
 }
 
 /// <summary>

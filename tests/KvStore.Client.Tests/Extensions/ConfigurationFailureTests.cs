@@ -1,0 +1,151 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Google.Protobuf;
+using KvStore.Client.Extensions;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
+using KvStore.TestServer;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Primitives;
+
+namespace KvStore.Client.Tests;
+
+/// <summary>Configuration after its first load: outages, callbacks that throw, and reloads beside the watch.</summary>
+public sealed class ConfigurationFailureTests
+{
+    private static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, "etcdserver: no leader");
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Outage_AfterTheLoad_IsReported_UntilTheWatchRunsAgain(bool callbackThrows)
+    {
+        await using var server = await KvStoreTestServer.StartAsync();
+        using var log = new KeptLog();
+        var (time, failures) = (new MovedTime(), new ConcurrentQueue<Exception>());
+        using var root = Build(server.Endpoint, time, failed =>
+        {
+            failures.Enqueue(failed);
+            if (callbackThrows)
+                throw new InvalidOperationException("a mistake of the application");
+        });
+        var provider = (KvStoreConfigurationProvider)root.Providers.Single();
+        provider.LogTo(log);
+
+        await server.StopAsync();
+        await Until.TrueAsync(() =>
+        {
+            time.Advance(TimeSpan.FromSeconds(1));
+            return Task.FromResult(!failures.IsEmpty);
+        });
+        failures.First().Message.Should().Match($"the watch could not continue within 00:00:10 ({server.Endpoint}: *)");
+        provider.LastFailure!.Message.Should().Contain(server.Endpoint);
+        log.Lines.Should().Contain($"Warning: Cannot load the configuration with the prefix app/: {failures.First().Message}");
+
+        await server.RestartAsync();
+        await Until.TrueAsync(() => Task.FromResult(provider.LastFailure is null));
+        using var client = new KvClient(server.Endpoint);
+        await client.Kv.PutAsync("app/Name", "back");
+        await UntilNameAsync(root, "back");
+        log.Lines.Any(static line => line.StartsWith("Warning: OnFailure", StringComparison.Ordinal)).Should().Be(callbackThrows);
+    }
+
+    /// <summary>Method: the clock moves only by pauses. Each election refuses seven streams, which is under 4 s; all elections together take over 10 s.</summary>
+    [Fact]
+    public async Task LeaderChanges_AreNotReported_ButALongTimeWithoutALeaderIs()
+    {
+        var streams = 0;
+        var failure = new TaskCompletionSource<(Exception Failure, int Streams)>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .Unary(ScriptedMember.Range, (_, _) => Held(5, "first"))
+            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                if (Interlocked.Increment(ref streams) is var stream and <= 40 && stream % 8 == 0)
+                    await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 5 }, Created = true });
+                throw ScriptedMember.Refusal(NoLeader);
+            }));
+        using var root = Build(member.Endpoint, new SkippedPauses(), failed => failure.TrySetResult((failed, streams)));
+        var reported = await failure.Task.WaitAsync(Limits.Patience);
+        reported.Streams.Should().BeGreaterThan(50);
+        reported.Failure.Message.Should().EndWith($"({member.Endpoint}: etcdserver: no leader)");
+    }
+
+    /// <summary>Method: the member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after a restore, 2.</summary>
+    [Theory]
+    [InlineData(5)]
+    [InlineData(2)]
+    public async Task Reload_BesideABatch_ContinuesFromItsOwnRevision(long reloaded)
+    {
+        var reads = 0;
+        var starts = Channel.CreateUnbounded<long>();
+        var (reloading, sent) = (new TaskCompletionSource(), new TaskCompletionSource());
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .AddMethod(ScriptedMember.Range, async (RangeRequest _, global::Grpc.Core.ServerCallContext _) =>
+            {
+                if (++reads == 1)
+                    return Held(5, "first");
+                reloading.SetResult();
+                await sent.Task;
+                return Held(reloaded, "reloaded");
+            })
+            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                var (start, isFirst) = (requests.Current.CreateRequest.StartRevision, !reloading.Task.IsCompleted);
+                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = start - 1 }, Created = true });
+                starts.Writer.TryWrite(start);
+                await reloading.Task;
+                var change = new Event { Kv = Name(start, isFirst ? "from the old watch" : "newest") };
+                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = start }, Events = { change } });
+                sent.TrySetResult();
+                await Task.Delay(Timeout.Infinite, call.CancellationToken);
+            }));
+        using var root = Build(member.Endpoint, TimeProvider.System, onFailure: null);
+        (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(6);
+        var seen = new ConcurrentQueue<string?>();
+        using var listening = ChangeToken.OnChange(root.GetReloadToken, () => seen.Enqueue(root["Name"]));
+
+        root.Reload();
+        (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(reloaded + 1);
+        await UntilNameAsync(root, "newest");
+        seen.Should().NotContain("from the old watch");
+    }
+
+    [Fact]
+    public async Task Reload_ByAListener_KeepsTheWatchRunning()
+    {
+        await using var server = await KvStoreTestServer.StartAsync();
+        using var client = new KvClient(server.Endpoint);
+        using var root = Build(server.Endpoint, TimeProvider.System, onFailure: null);
+        var reloaded = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var listening = root.GetReloadToken().RegisterChangeCallback(_ =>
+        {
+            root.Reload();
+            reloaded.SetResult();
+        }, state: null);
+        await client.Kv.PutAsync("app/Name", "first");
+        await reloaded.Task.WaitAsync(Limits.Patience);
+        await client.Kv.PutAsync("app/Name", "second");
+        await UntilNameAsync(root, "second");
+    }
+
+    private static ConfigurationRoot Build(string endpoint, TimeProvider time, Action<Exception>? onFailure) =>
+        (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions
+        {
+            Client = new KvClientOptions { Endpoints = [endpoint], Time = time, CallTimeout = null },
+            Prefix = "app/",
+            LoadTimeout = Limits.Patience,
+            RetryPause = TimeSpan.FromMilliseconds(50),
+            OnFailure = onFailure,
+        }).Build();
+
+    private static Task UntilNameAsync(ConfigurationRoot root, string name) => Until.TrueAsync(() => Task.FromResult(root["Name"] == name));
+
+    private static RangeResponse Held(long revision, string name) => new() { Header = new ResponseHeader { Revision = revision }, Count = 1, Kvs = { Name(revision, name) } };
+
+    private static KeyValue Name(long revision, string name) =>
+        new() { Key = ByteString.CopyFromUtf8("app/Name"), Value = ByteString.CopyFromUtf8(name), ModRevision = revision };
+}
