@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Text;
 using KvStore.Grpc.Client;
 using Microsoft.Extensions.Logging;
 
@@ -72,6 +73,15 @@ public sealed record KvClientOptions
 
     /// <summary>The clock for timeouts and renewals.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Lists the options, with `***` in place of a password or a token.</summary>
+    public override string ToString()
+    {
+        var masked = this with { Password = Password is null ? null : "***", Token = Token is null ? null : "***" };
+        var members = new StringBuilder();
+        masked.PrintMembers(members);
+        return $"{nameof(KvClientOptions)} {{ {members} }}";
+    }
 
     /// <summary>In .NET, <see cref="Timeout.InfiniteTimeSpan"/> also means "no limit".</summary>
     private static TimeSpan? OrNone(TimeSpan? time) => time == Timeout.InfiniteTimeSpan ? null : time;
