@@ -1,9 +1,10 @@
+using System.Text.RegularExpressions;
 using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
 /// <summary>The code that documents show is compiled and run: it is code of the examples, or a program of <see cref="PageProgramTests"/>.</summary>
-public sealed class ShownCodeTests
+public sealed partial class ShownCodeTests
 {
     private static readonly string[] _documents =
         ["docs/CLIENT.md", "src/Apps/KvStore.Client/README.md", "src/Apps/KvStore.Client.Extensions/README.md"];
@@ -21,6 +22,20 @@ public sealed class ShownCodeTests
                       select each.Document + ":\n" + each.Block;
         unknown.Should().BeEmpty();
     }
+
+    [Fact]
+    public void ShownPrefixes_OfSettingsCacheAndKeyRing_DoNotOverlap()
+    {
+        string[] documents = [.. _documents, "docs/INTEGRATIONS.md", "src/Apps/KvStore.Client.DataProtection/README.md"];
+        var uses = documents.SelectMany(Blocks).SelectMany(static block => PrefixUse().Matches(block))
+            .Select(static use => (Method: use.Groups[1].Value, Prefix: use.Groups[2].Value)).ToArray();
+        uses.DistinctBy(static use => use.Method).Should().HaveCount(3);
+        foreach (var (method, prefix) in uses)
+            uses.Should().NotContain(other => other.Method != method && other.Prefix.StartsWith(prefix, StringComparison.Ordinal));
+    }
+
+    [GeneratedRegex(@"(BindKvStore|AddKvStoreCache|PersistKeysToKvStore)\(""([^""]*)""")]
+    private static partial Regex PrefixUse();
 
     private static IEnumerable<string> Blocks(string document)
     {
