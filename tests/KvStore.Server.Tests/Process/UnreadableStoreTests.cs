@@ -6,10 +6,16 @@ namespace KvStore.Server.Tests;
 /// <summary>D10: a member whose files were emptied under it still knows its keys, but has nothing to answer with.</summary>
 public sealed class UnreadableStoreTests
 {
+    private const string Reason = "the storage failed; the process is stopping";
+
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
-    [Fact]
-    public async Task CheckOfReadiness_ReadsTheStore_AndAFailedReadEndsTheProcess()
+    [Theory]
+    [InlineData("stderr", "info")]
+    [InlineData("stderr", "fatal")]
+    [InlineData("FILE", "info")]
+    [InlineData("FILE,stderr", "info")]
+    public async Task CheckOfReadiness_ReadsTheStore_AndAFailedReadEndsTheProcess(string outputs, string level)
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync");
@@ -25,15 +31,38 @@ public sealed class UnreadableStoreTests
         // Its end writes the store to its files, and its start holds none of them in memory.
         member.Process.Signal(ChildProcess.SignalTerminate);
         await member.Process.WaitForExitAsync(Patience);
-        member.Start();
-        await member.UntilReadyAsync(Patience);
+        var log = folder.Combine("log");
+        using var again = member.With("--log-outputs", outputs.Replace("FILE", log, StringComparison.Ordinal), "--log-level", level);
+        again.Start();
+        using var http = new HttpClient();
+        await UntilLeadingAsync(http, again);
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        using var http = new HttpClient();
         await Awaiting(() => http.GetAsync(new Uri($"http://{member.Endpoint}/readyz"))).Should().ThrowExactlyAsync<HttpRequestException>();
-        await member.Process.WaitForExitAsync(Patience);
-        member.Process.ExitCode.Should().Be(1);
-        member.Process.Errors.Should().Contain("the storage failed; the process is stopping");
+        await again.Process.WaitForExitAsync(Patience);
+        again.Process.ExitCode.Should().Be(1);
+        again.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal)).Which.Should().Contain(".sst");
+        if (outputs != "stderr")
+            (await File.ReadAllTextAsync(log)).Should().Contain(Reason);
+    }
+
+    /// <summary>Needs no log line, and does not bring the store's blocks into memory as a health check would.</summary>
+    private static async Task UntilLeadingAsync(HttpClient http, ServerProcess member)
+    {
+        using var timeout = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        while (await poll.WaitForNextTickAsync(timeout.Token))
+        {
+            try
+            {
+                if ((await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"), timeout.Token)).Contains("\netcd_server_is_leader 1", StringComparison.Ordinal))
+                    return;
+            }
+            catch (HttpRequestException) when (!member.Process.HasExited)
+            {
+                // It does not listen yet.
+            }
+        }
     }
 }

@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using Serilog;
+using Serilog.Events;
 
 namespace KvStore.Server;
 
@@ -16,11 +17,15 @@ internal static class MemberProcess
 
     private static int _isEnding;
 
+    /// <summary>Set once, before the first lane starts.</summary>
+    private static bool _logsErrorsToStandardError;
+
     public static async Task<int> RunAsync(ServerOptions options)
     {
         // This must be done before anything large is allocated.
         BoundHeap(options.Memory);
         using var logger = LogSetup.Create(options);
+        _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
         logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
         if (options.ConfigFilePath is { } path)
             logger.Info("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", ("path", path));
@@ -48,7 +53,7 @@ internal static class MemberProcess
             else if (context.Signal == first)
             {
                 // The second signal of the same kind stops the process at once. A different signal does not, because a terminal and a script may both send one.
-                End(logger);
+                End(logger, reason: null);
             }
         }
 
@@ -71,7 +76,7 @@ internal static class MemberProcess
 
     /// <summary>
     /// Ends the process after an exception in a lane, or if the store cannot be read. The state in memory may be wrong, so the leadership is not transferred
-    /// and nothing is flushed. The supervisor restarts the member, which recovers from its log.
+    /// and nothing is flushed. The supervisor restarts the member, which recovers from its log. Standard error gets the reason once, wherever the log goes.
     /// </summary>
     [DoesNotReturn]
     public static void Crash(ILogger logger, string lane, Exception exception)
@@ -79,16 +84,33 @@ internal static class MemberProcess
         // Many threads may fail because of the same disk. Only the first one logs it.
         if (Interlocked.Exchange(ref _isEnding, 1) != 0)
             Thread.Sleep(Timeout.Infinite);
+        var message = exception is StorageException ? "the storage failed; the process is stopping" : "internal error; the process is stopping";
         // The operator needs only the path and the reason, not a stack trace.
         if (exception is StorageException)
-            logger.Fail(null, "the storage failed; the process is stopping", ("lane", lane), ("error", exception.Message));
+            logger.Fail(null, message, ("lane", lane), ("error", exception.Message));
         else
-            logger.Fail(exception, "internal error; the process is stopping", ("lane", lane));
-        End(logger);
+            logger.Fail(exception, message, ("lane", lane));
+        End(logger, _logsErrorsToStandardError ? null : $"{message}: {exception.Message}");
     }
 
     [DoesNotReturn]
-    private static void End(ILogger logger) => ProcessEnd.Now(ExitFailure, () => (logger as IDisposable)?.Dispose(), _lastLinesMax);
+    private static void End(ILogger logger, string? reason) => ProcessEnd.Now(ExitFailure, () => WriteLastLines(logger, reason), _lastLinesMax);
+
+    /// <summary>Standard error comes first, because the log file may be on the disk that hangs.</summary>
+    private static void WriteLastLines(ILogger logger, string? reason)
+    {
+        try
+        {
+            if (reason is not null)
+                Console.Error.WriteLine(reason);
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            // Standard error is closed, or on a full disk. The log may still work.
+        }
+
+        (logger as IDisposable)?.Dispose();
+    }
 
     /// <summary>Near the limit, the runtime collects more often. Above it, a call fails, and a lane ends the process.</summary>
     private static void BoundHeap(MemoryBudget memory)
