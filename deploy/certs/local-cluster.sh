@@ -36,7 +36,7 @@ start_member() {
       --initial-cluster "$initial" --initial-cluster-token local \
       --cert-file "$tls/member$i.crt" --key-file "$tls/member$i.key" --client-cert-auth --trusted-ca-file "$tls/ca.crt" \
       --peer-cert-file "$tls/member$i.crt" --peer-key-file "$tls/member$i.key" --peer-client-cert-auth --peer-trusted-ca-file "$tls/ca.crt" \
-      --log-outputs "$log"
+      --peer-cert-allowed-hostname localhost --log-outputs "$log"
     echo
   } >"$script"
   chmod +x "$script"

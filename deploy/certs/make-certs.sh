@@ -5,6 +5,7 @@
 #   make-certs.sh FOLDER member NAME HOST[,HOST…]  makes NAME.crt and NAME.key for a member, as server and as client
 #   make-certs.sh FOLDER client NAME               makes NAME.crt and NAME.key for a client; NAME is the common name
 #
+# Give every member the host localhost: the settings in deploy/ accept only certificates with that name on the peer port.
 # Keys are ECDSA P-256. Set KVSTORE_CERT_DAYS to change how long certificates are valid (365 days).
 set -euo pipefail
 

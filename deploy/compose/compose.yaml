@@ -32,6 +32,8 @@ x-environment: &environment
   ETCD_TRUSTED_CA_FILE: /certs/ca.crt
   ETCD_PEER_CLIENT_CERT_AUTH: "true"
   ETCD_PEER_TRUSTED_CA_FILE: /certs/ca.crt
+  # Keeps clients of the same CA off the peer port: only members' certificates have this name.
+  ETCD_PEER_CERT_ALLOWED_HOSTNAME: localhost
   KVCTL_ENDPOINTS: https://127.0.0.1:2379
   KVCTL_CACERT: /certs/ca.crt
   KVCTL_CERT: /certs/client.crt

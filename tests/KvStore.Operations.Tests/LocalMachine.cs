@@ -36,7 +36,7 @@ internal sealed partial class LocalMachine : IDisposable
             File.CreateSymbolicLink(PathOf(Path.GetFileName(script)), Path.Combine(Checkout.Root, "deploy", script));
         await File.WriteAllTextAsync(PathOf("settings.sh"), Adapt(OperationsGuide.Block("settings")));
         await RunBlockAsync("certificates");
-        await ShellAsync("./make-certs.sh certs member member1 127.0.0.1");
+        await ShellAsync("./make-certs.sh certs member member1 127.0.0.1,localhost");
 
         var settings = File.ReadLines(Path.Combine(Checkout.Root, "deploy/systemd/kvstore.env")).Where(line => line.StartsWith("ETCD_", StringComparison.Ordinal))
             .Select(line => Adapt(line).Split('=', 2)).ToDictionary(pair => pair[0], pair => pair[1]);

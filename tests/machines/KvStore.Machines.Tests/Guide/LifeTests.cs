@@ -9,6 +9,7 @@ public sealed class LifeTests(Releases releases)
         await using var room = new MachineRoom(releases);
         await room.OpenAsync();
         await StartWithOneFailureAsync(room);
+        await ClosePeerPortAsync(room);
         await room.RunBlockAsync("backup");
         (await room.RunBlockAsync("backup-verify")).Should().ContainEquivalentOf("total keys");
         await room.RunBlockAsync("backup-cron");
@@ -43,6 +44,19 @@ public sealed class LifeTests(Releases releases)
         (await room[2].ShellAsync("systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data"))
             .Should().Be("enabled\nroot:kvstore 640\nkvstore:kvstore 700\n");
         (await room.FailBlockAsync("first-start")).Should().Contain("machine 1 already has data");
+    }
+
+    private static async Task ClosePeerPortAsync(MachineRoom room)
+    {
+        const string AskAsClient = "curl -sS --noproxy '*' --max-time 20 --cacert certs/ca.crt --cert certs/client.crt --key certs/client.key $(peer_url 1)";
+        await room.FailAsync(AskAsClient);
+
+        // A member whose settings do not restrict the names.
+        await room.ShellAsync("on 1 'sed -i /ALLOWED_HOSTNAME/d /etc/kvstore/kvstore.env'; start 1");
+        await room.ShellAsync(AskAsClient);
+        (await room.FailBlockAsync("peer-name", "PEER_NAME=other.example")).Should().Contain("member1 lacks the name other.example");
+        await room.RunBlockAsync("peer-name");
+        await room.FailAsync(AskAsClient);
     }
 
     private static async Task ExpectRestartsAsync(MachineRoom room)
