@@ -4,6 +4,7 @@ set -euo pipefail
 
 usage() {
   cat >&2 <<'TXT'
+members.sh record          note that the cluster exists, so that pods with empty volumes never start a new one
 members.sh rejoin POD      delete the volume of a broken member, and add the pod as a new member
 members.sh scale N         add or remove members, one at a time, until there are N (3 to 9)
 members.sh restore FILE    stop all members, and start them with the data of a snapshot
@@ -81,6 +82,13 @@ wait_until_voting() {
 }
 
 # ---- commands -----------------------------------------------------------------------------------------------------------
+
+record() {
+  local n
+  find_contact "$size"
+  for ((n = 0; n < FOUNDERS; n++)); do retry $CHANGE_SECONDS is_voting $n; done
+  record_size "$size"
+}
 
 rejoin() {
   local n=${1#kvstore-}
@@ -169,12 +177,13 @@ restore() {
   for ((n = 0; n < size; n++)); do wait_until_voting $n; done
 }
 
-[ $# = 2 ] && [[ "$1" =~ ^(rejoin|scale|restore)$ ]] || usage
+[[ "$#:${1-}" =~ ^(1:record|2:(rejoin|scale|restore))$ ]] || usage
 namespace=$(field .metadata.namespace)
 further=$(kubectl get configmap kvstore-members --ignore-not-found -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
 size=$((FOUNDERS + ${#further}))
 [ "$(field .spec.replicas)" -le $size ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
 case $1 in
+  record) record ;;
   rejoin) rejoin "$2" ;;
   scale) scale "$2" ;;
   restore) restore "$2" ;;

@@ -35,6 +35,7 @@ public sealed class KubernetesTests : IAsyncLifetime
     {
         await BlockAsync("start");
         await ShouldServeAsync(members: 3, "hello");
+        (await ShellAsync("kubectl get configmap kvstore-members -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}'")).Should().Be("existing");
         (await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted 2>&1")).Should().NotContain("Warning");
         await RefusedAsync("rejoin kvstore-1", "is healthy");
         await RefusedAsync("rejoin kvstore-3", "is not a member");
@@ -61,6 +62,14 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; " + ShellText.Until("kubectl get pod kvstore-{0,1}"));
         await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
         (await AttemptAsync(_blocks["backup"])).ExitCode.Should().NotBe(0, "a backup without a majority must not replace the good one");
+        await BlockAsync("restore");
+        await ShouldServeAsync(members: 3, "hello");
+
+        // With all volumes lost, the pods must wait for a restore instead of starting an empty cluster.
+        await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1,2} pod/kvstore-{0,1,2}");
+        for (var n = 0; n < 3; n++)
+            await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-{n} 2>&1 | grep 'cannot fetch cluster info'"));
+        await RefusedAsync("record", "no member is healthy");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
 

@@ -12,7 +12,7 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
 {
-    private const int Volumes = 10;
+    private const int Volumes = 14;
 
     private readonly TestFolder _folder = new();
 

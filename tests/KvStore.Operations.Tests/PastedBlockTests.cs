@@ -1,0 +1,71 @@
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+
+namespace KvStore.Operations.Tests;
+
+/// <summary>Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
+public sealed partial class PastedBlockTests
+{
+    private const string Kubernetes = "docs/KUBERNETES.md";
+
+    /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
+    private const string StandIns = """
+        PATH=/nonexistent
+        : > calls
+        command_not_found_handle() {
+          [ "$1 $2" != 'kubectl get' ] || return 1
+          echo "$*" >> calls
+          mapfile made < calls
+          [ "${#made[@]}" != "$FAILING" ]
+        }
+        deploy/certs/make-certs.sh() { command_not_found_handle make-certs.sh "$@"; }
+        deploy/kubernetes/members.sh() { command_not_found_handle members.sh "$@"; }
+        """;
+
+    [Theory]
+    [InlineData(Kubernetes)]
+    [InlineData("docs/INSTALL.md")]
+    public async Task EveryBlock_WhenACommandFails_StopsAndFails(string page)
+    {
+        foreach (var block in BlocksOf(page).SelectMany(blocks => blocks))
+        {
+            var whole = await RunAsync(block, "VERSION=1 FAILING=0");
+            whole.ExitCode.Should().Be(0, block);
+            whole.Calls.Should().NotBeEmpty(block);
+            for (var failing = 1; failing <= whole.Calls.Length; failing++)
+            {
+                var cut = await RunAsync(block, $"VERSION=1 FAILING={failing}");
+                cut.Calls.Should().Equal(whole.Calls[..failing]);
+                cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Upgrade_WithoutVersion_FailsAndChangesNothing()
+    {
+        var (exitCode, calls) = await RunAsync(BlocksOf(Kubernetes)["upgrade"].Single(), "unset VERSION; FAILING=0");
+        calls.Should().BeEmpty();
+        exitCode.Should().NotBe(0);
+    }
+
+    [Theory]
+    [InlineData("start")]
+    [InlineData("upgrade")]
+    public async Task Rollout_WhenComplete_RecordsTheCluster(string block) =>
+        (await RunAsync(BlocksOf(Kubernetes)[block].Single(), "VERSION=1 FAILING=0")).Calls
+            .Should().ContainInOrder("kubectl rollout status statefulset/kvstore", "members.sh record");
+
+    private static ILookup<string, string> BlocksOf(string page) =>
+        Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, page))).ToLookup(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
+
+    private static async Task<(int ExitCode, string[] Calls)> RunAsync(string block, string variables)
+    {
+        using var folder = new TestFolder();
+        var result = await ChildProcess.RunAsync("bash", ["-c", $"cd '{folder.Path}' || exit\n{StandIns}\n{variables}\n{block}"]);
+        return (result.ExitCode, await File.ReadAllLinesAsync(folder.Combine("calls")));
+    }
+
+    [GeneratedRegex(@"^```sh ?(\S*)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex Fence();
+}
