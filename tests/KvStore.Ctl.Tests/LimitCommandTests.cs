@@ -21,9 +21,24 @@ public sealed class LimitCommandTests(OneMember member)
         (await RunAsync("limit", "remove", "/limited/")).Should().Be("1 Error: kvstore: this prefix has no limit\n");
     }
 
+    /// <summary>The first put leaves a debt of more than an hour.</summary>
+    [Fact]
+    public async Task ByteRate_IsSetShownAndEnforced()
+    {
+        (await RunAsync("limit", "set", "/slow/", "--bytes-per-second", "2B")).Should().EndWith("writes per second unlimited, bytes per second 2 B\n");
+        (await RunAsync("put", "/slow/a", new string('v', 10_000))).Should().Be("0 OK\n");
+        (await RunAsync("put", "/slow/a", "v")).Should().Contain("byte rate limit exceeded for prefix \"/slow/\": the limit is 2 bytes per second");
+        (await RunAsync("limit", "list", "-w", "json")).Should().Contain("\"bytes_per_second\":2}");
+        (await RunAsync("limit", "list", "-w", "table")).Should().Contain("BYTES PER SECOND");
+        (await RunAsync("limit", "list", "-w", "fields")).Should().Contain("\"BytesPerSecond\" : 2\n");
+        (await RunAsync("limit", "set", "/slow/", "--keys=9", "--bytes-per-second=0")).Should().EndWith("writes per second unlimited\n");
+        (await RunAsync("put", "/slow/a", "v")).Should().Be("0 OK\n");
+        await RunAsync("limit", "remove", "/slow/");
+    }
+
     [Theory]
     [InlineData("needs one prefix", "set", "--keys=1")]
-    [InlineData("needs --keys, --bytes or --writes-per-second", "set", "a")]
+    [InlineData("needs --keys, --bytes, --writes-per-second or --bytes-per-second", "set", "a")]
     [InlineData("must have 1 to 256 bytes", "set", "", "--keys=1")]
     [InlineData("cannot be negative", "set", "a", "--keys=-1")]
     [InlineData("expected a size such as", "set", "a", "--bytes=much")]

@@ -162,8 +162,8 @@ public sealed class Applier
                 return _leases.ApplyCheckpoint(command.Operation);
             case CommandKind.Alarm:
                 return _alarms.Apply(command.Operation, _body);
-            case CommandKind.LimitSet:
-                return _limits.ApplySet(command.Operation, _body);
+            case CommandKind.LimitSet or CommandKind.LimitSetWithByteRate:
+                return _limits.ApplySet(command.Kind, command.Operation, _body);
             case CommandKind.LimitRemove:
                 return _limits.ApplyRemove(command.Operation);
             default:

@@ -78,6 +78,7 @@ public enum CommandKind
     RoleRevokePermission = 41,
     LimitSet = 50,
     LimitRemove = 51,
+    LimitSetWithByteRate = 52,
 }
 
 /// <summary>Creates the data of a log entry of kind Command. The request's bytes stay as the client sent them.</summary>

@@ -67,7 +67,7 @@ public sealed class AuditTrailTests
         await CallAsync(host, "writer", "/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("k/9") });
         await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = Value });
         await CallAsync(host, "unknown", "KV/Put", Put("a").RequestPut);
-        await CallAsync(host, "root", "/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("t/"), Keys = 5, Bytes = 0 });
+        await CallAsync(host, "root", "/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("t/"), Keys = 5, Bytes = 0, BytesPerSecond = 9 });
         await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest());
         await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 255 });
         await host.Api.Services.Calls.ProposeForNobodyAsync(call: null, CommandKind.Compaction, new CompactionRequest { Revision = 2 }.ToByteArray());
@@ -80,7 +80,7 @@ public sealed class AuditTrailTests
             "'user':'writer','method':'KV/DeleteRange','via':'/v3lockpb.Lock/Unlock','key':'k/9','changed':1,'deleted':[{'key':'k/9'}],'revision':8,'result':'OK'",
             "'user':'writer','method':'KV/Put','result':'InvalidArgument','error':'etcdserver: key is not provided'",
             "'method':'KV/Put','key':'a','result':'Unauthenticated','error':'etcdserver: invalid auth token'",
-            "'user':'root','method':'Limits/LimitSet','prefix':'t/','keys':5,'bytes':0,'revision':8,'result':'OK'",
+            "'user':'root','method':'Limits/LimitSet','prefix':'t/','keys':5,'bytes':0,'bytes_per_second':9,'revision':8,'result':'OK'",
             "'user':'root','method':'Maintenance/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'ff','revision':8,'result':'OK'",
             "'method':'Auto/Compaction','at_revision':2,'revision':8,'result':'OK'");
     }

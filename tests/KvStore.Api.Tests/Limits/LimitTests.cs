@@ -64,6 +64,73 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task ByteRate_BoundsOverwrites_AndLetsDeletesPass()
+    {
+        await SetAsync("a/", byteRate: 400);
+        (await AcceptedAsync("a/1", valueBytes: 97)).Should().Be(4);
+        (await _host.RefusalAsync("KV/Put", Put("a/1"))).Should().Be(
+            "ResourceExhausted: kvstore: byte rate limit exceeded for prefix \"a/\": the limit is 400 bytes per second on each member; write less or raise the limit");
+        (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Key("a/1") })).Deleted.Should().Be(1);
+        _time.Advance(TimeSpan.FromMilliseconds(500));
+        (await AcceptedAsync("a/1", valueBytes: 97)).Should().Be(2);
+
+        var text = new PrometheusText();
+        _host.Services.Metrics.WriteTo(text);
+        text.ToString().Split('\n').Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal)).Should().Equal(
+            """kvstore_limit_max{limit="bytes_per_second",prefix="a/"} 400""",
+            """kvstore_limit_refused_total{limit="bytes_per_second",prefix="a/"} 15""");
+    }
+
+    /// <summary>The first put sends its value, and the second one keeps it. Each stores three seconds' bytes.</summary>
+    [Fact]
+    public async Task ByteRate_AdmitsALargerWrite_OnceItsDebtIsPaid()
+    {
+        await SetAsync("a/", byteRate: 100);
+        (await AcceptedAsync("a/1", valueBytes: 297)).Should().Be(1);
+        var keeping = new PutRequest { Key = Key("a/1"), IgnoreValue = true };
+        for (var round = 0; round < 2; round++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(2.5));
+            (await _host.RefusalAsync("KV/Put", keeping)).Should().Contain("byte rate limit exceeded");
+            _time.Advance(TimeSpan.FromSeconds(0.5));
+            await _host.CallAsync<PutResponse>("KV/Put", keeping);
+        }
+    }
+
+    [Fact]
+    public async Task BothRates_CountTheirLargerBranch_AndARefusedWriteUsesNeither()
+    {
+        await SetAsync("a/", rate: 5, byteRate: 100);
+        static RequestOp Op(string key, int valueBytes) => new() { RequestPut = Put(key, valueBytes) };
+        await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { Op("a/1", 7), Op("a/2", 7), Op("b", 500) }, Failure = { Op("a/1", 57) } });
+        (await AcceptedAsync("a/1", valueBytes: 27)).Should().Be(1);
+        (await AcceptedAsync("a/1")).Should().Be(2);
+    }
+
+    [Fact]
+    public async Task FirstByteRate_NeedsTheSupportOfEveryMember_AndOtherFiguresDoNot()
+    {
+        await SetAsync("a/", keys: 1);
+        var member = _host.Member;
+        member.Status = member.Status with { Members = [.. member.Status.Members, member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true }] };
+        _host.Peers.Answer = static (_, method, _) => method == LimitService.SupportMethod ? default : throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
+        var proposals = member.Proposals;
+        (await _host.RefusalAsync(Service + "LimitSet", new LimitSetRequest { Prefix = Key("a/"), BytesPerSecond = 1 })).Should().Be(
+            "FailedPrecondition: kvstore: member b runs a release without limits of bytes per second; upgrade all members first");
+        member.Proposals.Should().Be(proposals);
+        await SetAsync("a/", keys: 2, byteRate: 0);
+        member.LastCommand.Should().Be(CommandKind.LimitSet);
+
+        PeerCalls.Methods.Should().Contain(LimitService.ByteRateSupportMethod);
+        var supported = await _host.Services.PeerCalls.AnswerAsync(LimitService.ByteRateSupportMethod, default);
+        _host.Peers.Answer = (_, _, _) => supported;
+        await SetAsync("a/", byteRate: 1);
+        _host.Peers.Answer = null;
+        (await SetAsync("b/", byteRate: 2)).Use.Limit.BytesPerSecond.Should().Be(2);
+        (await SetAsync("a/", keys: 1, byteRate: 0)).Use.Limit.BytesPerSecond.Should().Be(0);
+    }
+
+    [Fact]
     public async Task FullPrefix_IsRefusedWithoutTheLog_ButNeverByOldState()
     {
         await SetAsync("a/", keys: 1);
@@ -227,14 +294,14 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     /// <summary>How many of ten puts are accepted.</summary>
-    private async Task<int> AcceptedAsync(string key)
+    private async Task<int> AcceptedAsync(string key, int valueBytes = 0)
     {
         var accepted = 10;
         for (var i = 0; i < 10; i++)
         {
             try
             {
-                await _host.CallAsync<PutResponse>("KV/Put", Put(key));
+                await _host.CallAsync<PutResponse>("KV/Put", Put(key, valueBytes));
             }
             catch (GrpcException refused) when (refused.Code == StatusCode.ResourceExhausted)
             {
@@ -245,10 +312,10 @@ public sealed class LimitTests : IAsyncLifetime
         return accepted;
     }
 
-    private Task<LimitSetResponse> SetAsync(string prefix, long keys = 0, long rate = 0) =>
-        _host.CallAsync<LimitSetResponse>(Service + "LimitSet", new LimitSetRequest { Prefix = Key(prefix), Keys = keys, WritesPerSecond = rate });
+    private Task<LimitSetResponse> SetAsync(string prefix, long keys = 0, long rate = 0, long byteRate = 0) =>
+        _host.CallAsync<LimitSetResponse>(Service + "LimitSet", new LimitSetRequest { Prefix = Key(prefix), Keys = keys, WritesPerSecond = rate, BytesPerSecond = byteRate });
 
-    private static PutRequest Put(string key) => new() { Key = Key(key) };
+    private static PutRequest Put(string key, int valueBytes = 0) => new() { Key = Key(key), Value = ByteString.CopyFrom(new byte[valueBytes]) };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 

@@ -73,7 +73,7 @@ public sealed class MovingTests
         await single.UntilReadyAsync();
         using var before = Client(single);
         await FillAsync(before, 2_000);
-        var limit = await before.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Bytes = 1_000, WritesPerSecond = 5 });
+        var limit = await before.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Bytes = 1_000, WritesPerSecond = 5, BytesPerSecond = 500 });
         var file = folder.Combine("snapshot.db");
         await RunAsync(Checkout.OldEtcdctl, "--endpoints", single.Endpoint, "snapshot", "save", file);
 

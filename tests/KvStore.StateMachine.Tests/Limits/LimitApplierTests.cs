@@ -52,6 +52,36 @@ public sealed class LimitApplierTests
         machine.Store.TryGet("aqa"u8, new Primitives.ByteWriter()).Should().BeFalse();
     }
 
+    /// <summary>A member of such a release passes on a figure that it does not know, and applies the command without it.</summary>
+    [Fact]
+    public void ByteRate_InTheCommandOfReleasesWithoutIt_IsIgnored()
+    {
+        using var machine = new Machine();
+        var request = new LimitSetRequest { Prefix = Bytes("a"), BytesPerSecond = 7 };
+        machine.Apply(CommandKind.LimitSet, request).Error.Should().Be(LimitErrors.NothingLimited);
+        machine.Apply(CommandKind.LimitSet, new LimitSetRequest(request) { Keys = 1 }).Error.Should().BeNull();
+        Stored(machine).Should().Equal(0x0a, 1, (byte)'a', 0x10, 1);
+    }
+
+    /// <summary>Releases without byte rates parse the record as a plain message.</summary>
+    [Fact]
+    public void ByteRate_IsStored_InARecordThatReleasesWithoutItRefuse()
+    {
+        using var machine = new Machine();
+        EtcdError? SetRate(long rate) => machine.Apply(CommandKind.LimitSetWithByteRate, new LimitSetRequest { Prefix = Bytes("a"), BytesPerSecond = rate }).Error;
+        SetRate(-1).Should().Be(LimitErrors.Negative);
+        SetRate(7).Should().BeNull();
+        SetRate(0).Should().Be(LimitErrors.NothingLimited);
+        machine.Restart();
+        Set(machine, "a", bytes: 3).Should().BeNull();
+        LimitTable.Load(machine.Store).All.Select(limit => (limit.Bytes, limit.BytesPerSecond)).Should().Equal((3, 7));
+        Limit.Parser.TryParse(Stored(machine), out Limit _).Should().BeFalse();
+        LimitTable.IsRecord("a"u8, Stored(machine).AsSpan(1)).Should().BeFalse();
+
+        SetRate(0).Should().BeNull();
+        Limit.Parser.ParseFrom(Stored(machine)).Should().Be(new Limit { Prefix = Bytes("a"), Bytes = 3 });
+    }
+
     [Fact]
     public void User_WithoutPermission_NeitherChangesNorSeesALimit()
     {
@@ -60,10 +90,18 @@ public sealed class LimitApplierTests
         auth.Enable();
         var limit = new LimitSetRequest { Prefix = Bytes("a"), Bytes = 1 };
         auth.Refusal("alice", CommandKind.LimitSet, limit).Should().Be(EtcdErrors.PermissionDenied);
+        auth.Refusal("alice", CommandKind.LimitSetWithByteRate, limit).Should().Be(EtcdErrors.PermissionDenied);
         auth.Done("root", CommandKind.LimitSet, limit);
         auth.Refusal("alice", CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("a") }).Should().Be(EtcdErrors.PermissionDenied);
         auth.Refusal("alice", CommandKind.Put, new PutRequest { Key = Bytes("a1") }).Should().Be(EtcdErrors.PermissionDenied);
         auth.Refusal("root", CommandKind.Put, new PutRequest { Key = Bytes("a1") })!.Code.Should().Be(GrpcCode.ResourceExhausted);
+    }
+
+    private static byte[] Stored(Machine machine)
+    {
+        var value = new Primitives.ByteWriter();
+        machine.Store.TryGet("aqa"u8, value).Should().BeTrue();
+        return value.WrittenSpan.ToArray();
     }
 
     private static EtcdError? Set(Machine machine, string prefix, long bytes) =>

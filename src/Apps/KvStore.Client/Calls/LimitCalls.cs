@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Client;
@@ -13,9 +14,22 @@ public sealed class LimitCalls
 
     internal LimitCalls(CallSender sender) => _sender = sender;
 
-    /// <summary>Creates the limit of a prefix, or changes the figures that the request has. A figure of 0 is unlimited.</summary>
-    public Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken);
+    /// <summary>
+    /// Creates the limit of a prefix, or changes the figures that the request has. A figure of 0 is unlimited. If the member's release
+    /// has no bytes per second, a request with that figure fails with FailedPrecondition; its other figures may have been set.
+    /// </summary>
+    public async Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            var answer = await _sender.WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken).ConfigureAwait(false);
+            return request.BytesPerSecond > 0 && answer.Use.Limit.BytesPerSecond == 0 ? throw ByteRateIgnored("it has set only the other figures") : answer;
+        }
+        catch (GrpcException refused) when (request.BytesPerSecond > 0 && refused.Status.Message.Contains("would all be unlimited", StringComparison.Ordinal))
+        {
+            throw ByteRateIgnored("it has changed nothing");
+        }
+    }
 
     /// <summary>Removes the limit of exactly this prefix. Fails with NotFound if the prefix has no limit.</summary>
     public Task<LimitRemoveResponse> RemoveAsync(LimitRemoveRequest request, CancellationToken cancellationToken = default) =>
@@ -24,4 +38,7 @@ public sealed class LimitCalls
     /// <summary>Lists all limits, with the keys and bytes that each prefix holds.</summary>
     public Task<LimitListResponse> ListAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(Service + "LimitList", new LimitListRequest(), LimitListResponse.Parser, cancellationToken);
+
+    private static GrpcException ByteRateIgnored(string effect) =>
+        new(StatusCode.FailedPrecondition, $"kvstore: the member runs a release without limits of bytes per second, so {effect}; upgrade all members first");
 }

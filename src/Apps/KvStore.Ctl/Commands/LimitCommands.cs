@@ -10,6 +10,7 @@ internal static class LimitCommands
     private const string Keys = "--keys";
     private const string Bytes = "--bytes";
     private const string Rate = "--writes-per-second";
+    private const string ByteRate = "--bytes-per-second";
 
     public static Command Group { get; } = new("limit", "Limits the keys, bytes and writes of prefixes (KvStore only)")
     {
@@ -22,6 +23,7 @@ internal static class LimitCommands
                 Flags = static () =>
                 [
                     Flag.Size(Bytes, "0", "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"),
+                    Flag.Size(ByteRate, "0", "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"),
                     Flag.Integer(Keys, "0", "Maximum number of keys (0: unlimited)"),
                     Flag.Integer(Rate, "0", "Maximum number of puts per second on each member (0: unlimited)"),
                 ],
@@ -39,8 +41,10 @@ internal static class LimitCommands
             request.Bytes = call.Line.GetValue<long>(Bytes);
         if (call.Line.IsGiven(Rate))
             request.WritesPerSecond = call.Line.GetValue<long>(Rate);
-        if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond)
-            throw new CtlException(ExitCode.BadArguments, $"limit set command needs {Keys}, {Bytes} or {Rate}");
+        if (call.Line.IsGiven(ByteRate))
+            request.BytesPerSecond = call.Line.GetValue<long>(ByteRate);
+        if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond && !request.HasBytesPerSecond)
+            throw new CtlException(ExitCode.BadArguments, $"limit set command needs {Keys}, {Bytes}, {Rate} or {ByteRate}");
         var printer = call.Printer;
         var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping)).ConfigureAwait(false);
         printer.Limits(answer, [answer.Use]);

@@ -190,6 +190,7 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
             Field("Keys", use.Limit.Keys);
             Field("Bytes", use.Limit.Bytes);
             Field("WritesPerSecond", use.Limit.WritesPerSecond);
+            Field("BytesPerSecond", use.Limit.BytesPerSecond);
             Field("UsedKeys", use.UsedKeys);
             Field("UsedBytes", use.UsedBytes);
             Line("");

@@ -56,7 +56,7 @@ internal sealed class AuthApplier
             // The primary revokes expired leases itself. Only such a command has no request id.
             case CommandKind.LeaseRevoke when !command.Request.IsNone:
                 return LeaseApplier.TryReadId(command.Operation, out var lease) ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases) : null;
-            case CommandKind.LimitSet or CommandKind.LimitRemove:
+            case CommandKind.LimitSet or CommandKind.LimitSetWithByteRate or CommandKind.LimitRemove:
                 return Table.CheckRoot(caller);
             case CommandKind.Authenticate:
                 return null;

@@ -18,13 +18,16 @@ internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
 
     public EtcdError? Refusal(in TxnFields txn, TxnPath path) => Table.IsEmpty ? null : _growth.Refusal(Table, txn, path);
 
-    public EtcdError? ApplySet(ReadOnlySpan<byte> encoded, ByteWriter body)
+    public EtcdError? ApplySet(CommandKind kind, ReadOnlySpan<byte> encoded, ByteWriter body)
     {
         if (!LimitSetRequest.Parser.TryParse(encoded, out var request))
             return EtcdErrors.MalformedRequest;
+        // Members of a release without byte rates apply this kind too, and all members must decide alike.
+        if (kind == CommandKind.LimitSet)
+            request.ClearBytesPerSecond();
         if (Table.CheckSet(request, out var record) is { } refused)
             return refused;
-        writer.Batch.Put(KeyOf(record.Prefix), record.ToByteArray());
+        writer.Batch.Put(KeyOf(record.Prefix), LimitRecords.Encode(record));
         Table = Table.With(record);
         body.WriteMessageField(LimitSetResponse.UseFieldNumber, Table.Find(record.Prefix.Span)!.UseIn(writer).ToByteArray());
         return null;

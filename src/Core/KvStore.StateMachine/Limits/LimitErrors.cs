@@ -17,7 +17,7 @@ public static class LimitErrors
     public static readonly EtcdError Negative = new(GrpcCode.InvalidArgument, "kvstore: a limit cannot be negative; 0 means unlimited");
 
     public static readonly EtcdError NothingLimited =
-        new(GrpcCode.InvalidArgument, "kvstore: keys, bytes and writes per second would all be unlimited; set one of them, or remove the limit");
+        new(GrpcCode.InvalidArgument, "kvstore: keys, bytes and both rates would all be unlimited; set one of them, or remove the limit");
 
     public static readonly EtcdError TooManyLimits =
         new(GrpcCode.FailedPrecondition, Invariant($"kvstore: a cluster can have at most {LimitTable.LimitsMax} limits; remove one first"));
@@ -28,10 +28,14 @@ public static class LimitErrors
         GrpcCode.ResourceExhausted,
         Invariant($"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes per second on each member; write more slowly or raise the limit"));
 
+    public static EtcdError TooManyBytesPerSecond(PrefixLimit limit) => new(
+        GrpcCode.ResourceExhausted,
+        Invariant($"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes per second on each member; write less or raise the limit"));
+
     /// <summary>The figure of this limit that caused an error; null if the error has another cause.</summary>
     public static LimitKind? KindOf(EtcdError error, PrefixLimit limit)
     {
-        for (var kind = LimitKind.Keys; error.Code == GrpcCode.ResourceExhausted && kind <= LimitKind.Rate; kind++)
+        for (var kind = LimitKind.Keys; error.Code == GrpcCode.ResourceExhausted && kind <= LimitKind.ByteRate; kind++)
         {
             if (error.Text.StartsWith(Heading(limit, kind), StringComparison.Ordinal))
                 return kind;
@@ -64,15 +68,16 @@ public static class LimitErrors
 
     private static string Heading(PrefixLimit limit, LimitKind kind)
     {
-        var figure = kind switch { LimitKind.Keys => "key", LimitKind.Bytes => "size", _ => "rate" };
+        var figure = kind switch { LimitKind.Keys => "key", LimitKind.Bytes => "size", LimitKind.Rate => "rate", _ => "byte rate" };
         return $"kvstore: {figure} limit exceeded for prefix \"{limit.Name}\": ";
     }
 }
 
-/// <summary>The three figures of a limit.</summary>
+/// <summary>The figures of a limit.</summary>
 public enum LimitKind
 {
     Keys,
     Bytes,
     Rate,
+    ByteRate,
 }

@@ -12,7 +12,7 @@ namespace KvStore.StateMachine;
 /// </summary>
 public sealed class LimitTable
 {
-    /// <summary>Each limit has eight series of metrics, and each change builds the table again.</summary>
+    /// <summary>Each limit has ten series of metrics, and each change builds the table again.</summary>
     public const int LimitsMax = 1000;
 
     /// <summary>Errors contain the prefix, and clients accept only 8 KiB of headers.</summary>
@@ -64,13 +64,14 @@ public sealed class LimitTable
             Keys = request.HasKeys ? request.Keys : before?.Keys ?? 0,
             Bytes = request.HasBytes ? request.Bytes : before?.Bytes ?? 0,
             WritesPerSecond = request.HasWritesPerSecond ? request.WritesPerSecond : before?.WritesPerSecond ?? 0,
+            BytesPerSecond = request.HasBytesPerSecond ? request.BytesPerSecond : before?.BytesPerSecond ?? 0,
         };
         return Validate(record) ?? (before is null && _limits.Length >= LimitsMax ? LimitErrors.TooManyLimits : null);
     }
 
     /// <summary>True if a stored or imported record is a valid limit of this prefix.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> value) =>
-        Limit.Parser.TryParse(value, out var record) && prefix.SequenceEqual(record.Prefix.Span) && Validate(record) is null;
+        LimitRecords.Decode(value) is { } record && prefix.SequenceEqual(record.Prefix.Span) && Validate(record) is null;
 
     public static LimitTable Load(IOrderedStore store)
     {
@@ -80,7 +81,7 @@ public sealed class LimitTable
         while (scan.MoveNext())
         {
             Check.That(IsRecord(scan.Key[table.Length..], scan.Value), "a stored limit is valid");
-            records.Add(Limit.Parser.ParseFrom(scan.Value));
+            records.Add(LimitRecords.Decode(scan.Value)!);
         }
 
         return new LimitTable(records);
@@ -104,8 +105,8 @@ public sealed class LimitTable
     private static EtcdError? Validate(Limit record) => record switch
     {
         { Prefix.Length: 0 or > PrefixBytesMax } => LimitErrors.InvalidPrefix,
-        { Keys: < 0 } or { Bytes: < 0 } or { WritesPerSecond: < 0 } => LimitErrors.Negative,
-        { Keys: 0, Bytes: 0, WritesPerSecond: 0 } => LimitErrors.NothingLimited,
+        { Keys: < 0 } or { Bytes: < 0 } or { WritesPerSecond: < 0 } or { BytesPerSecond: < 0 } => LimitErrors.Negative,
+        { Keys: 0, Bytes: 0, WritesPerSecond: 0, BytesPerSecond: 0 } => LimitErrors.NothingLimited,
         _ => null,
     };
 }

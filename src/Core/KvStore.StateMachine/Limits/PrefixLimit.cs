@@ -29,6 +29,8 @@ public sealed class PrefixLimit
 
     public long WritesPerSecond => Record.WritesPerSecond;
 
+    public long BytesPerSecond => Record.BytesPerSecond;
+
     /// <summary>The limit of the longest prefix with which this prefix begins. It also applies to all keys of this one.</summary>
     public PrefixLimit? Outer { get; }
 

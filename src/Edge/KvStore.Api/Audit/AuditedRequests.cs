@@ -97,7 +97,9 @@ internal static class AuditedRequests
             line.Number("keys", set.Keys);
         if (set.HasBytes)
             line.Number("bytes", set.Bytes);
-        return set.HasWritesPerSecond ? line.Number("writes_per_second", set.WritesPerSecond) : line;
+        if (set.HasWritesPerSecond)
+            line.Number("writes_per_second", set.WritesPerSecond);
+        return set.HasBytesPerSecond ? line.Number("bytes_per_second", set.BytesPerSecond) : line;
     }
 
     private static AuditLine Steps(this AuditLine line, MembershipCommand change)

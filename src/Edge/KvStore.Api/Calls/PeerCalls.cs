@@ -24,7 +24,7 @@ public sealed class PeerCalls
 
     /// <summary>The names of the calls that this type answers.</summary>
     public static IReadOnlyList<string> Methods { get; } = 
-        [LeaderLeases.KeepAliveMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method, ClusterProgress.Method, LimitService.SupportMethod];
+        [LeaderLeases.KeepAliveMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method, ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request)
@@ -35,7 +35,7 @@ public sealed class PeerCalls
             PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
             ClusterProgress.Method => await _progress.AnswerAsync(request).ConfigureAwait(false),
             CorruptionCheck.Method => await _hashes.AnswerAsync(request).ConfigureAwait(false),
-            LimitService.SupportMethod => new Reply(),
+            LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };
         if (reply.Error is { } error)

@@ -1,10 +1,11 @@
 using Google.Protobuf;
+using KvStore.Protocol;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
 /// <summary>
-/// This member's own state of each limit: a token bucket for its rate, and its refusals. It is kept by prefix, so it outlives
+/// This member's own state of each limit: a token bucket for each rate, and its refusals. It is kept by prefix, so it outlives
 /// changes of the table. Any thread.
 /// </summary>
 internal sealed class LimitAccounts(TimeProvider time)
@@ -44,27 +45,34 @@ internal sealed class LimitAccounts(TimeProvider time)
         }
     }
 
-    /// <summary>Takes tokens from all buckets or from none. Returns a limit that has too few, or null.</summary>
-    public PrefixLimit? Take(Dictionary<PrefixLimit, int> puts)
+    /// <summary>Takes tokens from all buckets or from none. Returns the error of a rate that has too few, or null.</summary>
+    public EtcdError? Take(Dictionary<PrefixLimit, PutCost> puts)
     {
         lock (_lock)
         {
             var now = Now;
-            foreach (var (limit, count) in puts)
+            foreach (var (limit, cost) in puts)
             {
-                // A full bucket admits a transaction that is larger than the bucket. Later writes wait until the debt is paid.
-                if (limit.WritesPerSecond > 0 && Of(limit).Refill(limit.WritesPerSecond, now) < Math.Min(count, limit.WritesPerSecond))
-                    return limit;
+                var account = Of(limit);
+                if (!account.Writes.Admits(cost.Writes, limit.WritesPerSecond, now))
+                    return LimitErrors.TooFast(limit);
+                if (!account.Bytes.Admits(cost.Bytes, limit.BytesPerSecond, now))
+                    return LimitErrors.TooManyBytesPerSecond(limit);
             }
 
-            foreach (var (limit, count) in puts)
-                Of(limit).Tokens -= limit.WritesPerSecond > 0 ? count : 0;
+            foreach (var (limit, cost) in puts)
+            {
+                var account = Of(limit);
+                account.Writes.Take(cost.Writes, limit.WritesPerSecond);
+                account.Bytes.Take(cost.Bytes, limit.BytesPerSecond);
+            }
+
             return null;
         }
     }
 
     /// <summary>True if one of the limits has recently refused a write for its keys or bytes.</summary>
-    public bool IsAnyFull(Dictionary<PrefixLimit, int> puts)
+    public bool IsAnyFull(Dictionary<PrefixLimit, PutCost> puts)
     {
         lock (_lock)
         {
@@ -85,7 +93,7 @@ internal sealed class LimitAccounts(TimeProvider time)
         {
             var (account, now) = (Of(limit), Now);
             account.Refusals[(int)kind]++;
-            if (kind != LimitKind.Rate)
+            if (kind is LimitKind.Keys or LimitKind.Bytes)
                 account.FullUntil = now + FullFor;
             var pause = account.NextRefusal > now ? account.NextRefusal - now : TimeSpan.Zero;
             // All steps are taken. Further callers are spread at random.
@@ -106,23 +114,33 @@ internal sealed class LimitAccounts(TimeProvider time)
 
     private sealed class Account
     {
-        private TimeSpan _filled;
+        public Bucket Writes { get; } = new();
 
-        /// <summary>A new bucket is full.</summary>
-        public double Tokens { get; set; } = double.PositiveInfinity;
+        public Bucket Bytes { get; } = new();
 
         public TimeSpan FullUntil { get; set; }
 
         public TimeSpan NextRefusal { get; set; }
 
-        public long[] Refusals { get; } = new long[(int)LimitKind.Rate + 1];
+        public long[] Refusals { get; } = new long[(int)LimitKind.ByteRate + 1];
+    }
 
-        /// <summary>The bucket holds the writes of one second.</summary>
-        public double Refill(long perSecond, TimeSpan now)
+    /// <summary>Holds the tokens of one second. A new bucket is full. A rate of 0 is unlimited.</summary>
+    private sealed class Bucket
+    {
+        private double _tokens = double.PositiveInfinity;
+        private TimeSpan _filled;
+
+        /// <summary>A full bucket admits a write that is larger than the bucket. Later writes are refused until the debt is paid.</summary>
+        public bool Admits(long cost, long perSecond, TimeSpan now)
         {
-            Tokens = Math.Min(perSecond, Tokens + ((now - _filled).TotalSeconds * perSecond));
+            if (perSecond == 0)
+                return true;
+            _tokens = Math.Min(perSecond, _tokens + ((now - _filled).TotalSeconds * perSecond));
             _filled = now;
-            return Tokens;
+            return _tokens >= Math.Min(cost, perSecond);
         }
+
+        public void Take(long cost, long perSecond) => _tokens -= perSecond == 0 ? 0 : cost;
     }
 }

@@ -21,12 +21,12 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     {
         var limits = node.Limits;
         accounts.Follow(limits);
-        return !limits.IsEmpty && LimitedPuts.Of(limits, kind, request.Span) is { } puts
+        return !limits.IsEmpty && new LimitedPuts(limits, node).Of(kind, request.Span) is { } puts
             ? ProposeLimitedAsync(call, kind, request, puts)
             : calls.ProposeAsync(call, kind, request.Span);
     }
 
-    private async ValueTask<Reply> ProposeLimitedAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, int> puts)
+    private async ValueTask<Reply> ProposeLimitedAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, PutCost> puts)
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused = identity.Error;
@@ -34,7 +34,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
         if (refused is null && IsPermitted(identity.Access, kind, request.Span))
         {
             refused = accounts.IsAnyFull(puts) ? await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) : null;
-            refused ??= accounts.Take(puts) is { } exceeded ? LimitErrors.TooFast(exceeded) : null;
+            refused ??= accounts.Take(puts);
         }
 
         var reply = refused is null ? await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false) : new Reply { Error = refused };
@@ -67,7 +67,7 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     }
 
     /// <summary>Counts an error for the limit that caused it, and returns the pause. Other errors have none.</summary>
-    private TimeSpan Count(EtcdError error, Dictionary<PrefixLimit, int> puts)
+    private TimeSpan Count(EtcdError error, Dictionary<PrefixLimit, PutCost> puts)
     {
         foreach (var (limit, _) in puts)
         {

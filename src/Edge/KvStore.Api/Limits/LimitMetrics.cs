@@ -21,7 +21,7 @@ internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
             text.Sample(Refused, figure.Labels, accounts.Refusals(figure.Limit, figure.Kind));
         text.Family(Used);
         using var view = node.OpenView();
-        foreach (var figure in figures.Where(static figure => figure.Kind != LimitKind.Rate))
+        foreach (var figure in figures.Where(static figure => figure.Kind is LimitKind.Keys or LimitKind.Bytes))
         {
             var used = figure.Limit.Measure(view);
             text.Sample(Used, figure.Labels, figure.Kind == LimitKind.Keys ? used.Keys : used.Bytes);
@@ -33,6 +33,7 @@ internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
         new(limit, LimitKind.Keys, "keys", limit.Keys),
         new(limit, LimitKind.Bytes, "bytes", limit.Bytes),
         new(limit, LimitKind.Rate, "writes_per_second", limit.WritesPerSecond),
+        new(limit, LimitKind.ByteRate, "bytes_per_second", limit.BytesPerSecond),
     ];
 
     private sealed record Figure(PrefixLimit Limit, LimitKind Kind, string Name, long Max)

@@ -11,11 +11,15 @@ namespace KvStore.Api;
 /// <summary>
 /// The Limits service, which etcd does not have (ADR 0036). A release without limits stops at their commands, even at refused ones
 /// . So a command is proposed only if the cluster already has a limit, or if every member answers that it supports them.
+/// The same holds for byte rates, which came in a later release and have a command of their own.
 /// </summary>
 internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers) : Limits.LimitsBase
 {
     /// <summary>A call between members, without content. Releases without limits answer Unimplemented.</summary>
     public const string SupportMethod = "limits/supported";
+
+    /// <summary>As <see cref="SupportMethod"/>, for limits with bytes per second.</summary>
+    public const string ByteRateSupportMethod = "limits/byte-rate-supported";
 
     /// <summary>Below kvctl's time limit of 5 s, so that the operator learns which member does not answer.</summary>
     private static readonly TimeSpan SupportTimeout = TimeSpan.FromSeconds(3);
@@ -25,9 +29,13 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         var call = GrpcCall.Of(context);
         var limits = await CurrentForRootAsync(call).ConfigureAwait(false);
         limits.CheckSet(request, out _).ThrowIfRefused();
-        if (limits.IsEmpty)
-            (await CheckMembersAsync(call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
-        var reply = (await calls.ProposeAsync(call, CommandKind.LimitSet, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var hasByteRates = limits.All.Any(static limit => limit.BytesPerSecond > 0);
+        if (request.BytesPerSecond > 0 && !hasByteRates)
+            (await CheckMembersAsync(ByteRateSupportMethod, "limits of bytes per second", call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
+        else if (limits.IsEmpty)
+            (await CheckMembersAsync(SupportMethod, "limits", call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
+        var kind = request.BytesPerSecond > 0 || (request.HasBytesPerSecond && hasByteRates) ? CommandKind.LimitSetWithByteRate : CommandKind.LimitSet;
+        var reply = (await calls.ProposeAsync(call, kind, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
         return headers.Complete(LimitSetResponse.Parser, reply.Revision, reply.Body);
     }
 
@@ -55,25 +63,25 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         return node.Limits;
     }
 
-    private async Task<EtcdError?> CheckMembersAsync(CancellationToken cancellationToken)
+    private async Task<EtcdError?> CheckMembersAsync(string method, string feature, CancellationToken cancellationToken)
     {
         var status = node.Status;
-        var asked = status.Members.Where(member => member.Id != status.Self).Select(member => CheckMemberAsync(member, cancellationToken));
+        var asked = status.Members.Where(member => member.Id != status.Self).Select(member => CheckMemberAsync(member, method, feature, cancellationToken));
         return Array.Find(await Task.WhenAll(asked).ConfigureAwait(false), static error => error is not null);
     }
 
-    private async Task<EtcdError?> CheckMemberAsync(Member member, CancellationToken cancellationToken)
+    private async Task<EtcdError?> CheckMemberAsync(Member member, string method, string feature, CancellationToken cancellationToken)
     {
         try
         {
-            await peers.CallAsync(member.Id, SupportMethod, default, SupportTimeout, cancellationToken).ConfigureAwait(false);
+            await peers.CallAsync(member.Id, method, default, SupportTimeout, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (Grpc.GrpcException failed)
         {
             return new EtcdError(GrpcCode.FailedPrecondition, failed.Code == Grpc.StatusCode.Unimplemented
-                ? $"kvstore: member {member.Id} runs a release without limits; upgrade all members first"
-                : $"kvstore: member {member.Id} does not answer; start or remove it, because all members must confirm that they support limits");
+                ? $"kvstore: member {member.Id} runs a release without {feature}; upgrade all members first"
+                : $"kvstore: member {member.Id} does not answer; start or remove it, because all members must confirm that they support {feature}");
         }
     }
 }

@@ -1,65 +1,83 @@
+using KvStore.Node;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Counts the puts of a request for each limit that they fall under.</summary>
-internal static class LimitedPuts
+/// <summary>Counts the puts of a request, and their bytes, for each limit that they fall under.</summary>
+internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
 {
     /// <summary>Null if no limit applies; nothing is allocated then. The request must have passed <see cref="RequestValidator"/>.</summary>
-    public static Dictionary<PrefixLimit, int>? Of(LimitTable limits, CommandKind kind, ReadOnlySpan<byte> request)
+    public Dictionary<PrefixLimit, PutCost>? Of(CommandKind kind, ReadOnlySpan<byte> request)
     {
-        Dictionary<PrefixLimit, int>? puts = null;
+        Dictionary<PrefixLimit, PutCost>? puts = null;
         if (kind == CommandKind.Put)
-            AddPut(limits, request, ref puts);
+            AddPut(request, ref puts);
         else if (kind == CommandKind.Txn)
-            AddTxn(limits, request, ref puts);
+            AddTxn(request, ref puts);
         return puts;
     }
 
-    private static void AddPut(LimitTable limits, ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, int>? puts)
+    private void AddPut(ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, PutCost>? puts)
     {
         for (var limit = PutFields.TryRead(request, out var put) ? limits.Innermost(put.Key) : null; limit is not null; limit = limit.Outer)
-            Add(ref puts, limit, 1);
+            Add(ref puts, limit, new PutCost(1, limit.BytesPerSecond == 0 ? 0 : BytesOf(put)));
     }
 
-    /// <summary>The branch is chosen only when the transaction is applied. So the branch with more puts counts, for each limit.</summary>
-    private static void AddTxn(LimitTable limits, ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, int>? puts)
+    /// <summary>A put that keeps its value stores that value again, although its request is small.</summary>
+    private long BytesOf(in PutFields put)
+    {
+        if (!put.IgnoreValue)
+            return (long)put.Key.Length + put.Value.Length;
+        using var view = node.OpenView();
+        return Math.Max(put.Key.Length, view.Measure(put.Key, default).Bytes);
+    }
+
+    /// <summary>The branch is chosen only when the transaction is applied. So the larger branch counts, for each limit and each rate.</summary>
+    private void AddTxn(ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, PutCost>? puts)
     {
         if (!TxnFields.TryRead(request, out var txn))
             return;
-        var larger = OfBranch(limits, txn.Success);
-        if (OfBranch(limits, txn.Failure) is { } failure)
+        var larger = OfBranch(txn.Success);
+        if (OfBranch(txn.Failure) is { } failure)
         {
             larger ??= [];
-            foreach (var (limit, count) in failure)
-                larger[limit] = Math.Max(count, larger.GetValueOrDefault(limit));
+            foreach (var (limit, cost) in failure)
+                larger[limit] = cost.Max(larger.GetValueOrDefault(limit));
         }
 
         if (larger is null)
             return;
-        foreach (var (limit, count) in larger)
-            Add(ref puts, limit, count);
+        foreach (var (limit, cost) in larger)
+            Add(ref puts, limit, cost);
     }
 
-    private static Dictionary<PrefixLimit, int>? OfBranch(LimitTable limits, FieldCursor branch)
+    private Dictionary<PrefixLimit, PutCost>? OfBranch(FieldCursor branch)
     {
-        Dictionary<PrefixLimit, int>? puts = null;
+        Dictionary<PrefixLimit, PutCost>? puts = null;
         foreach (var encoded in branch)
         {
             if (!OpFields.TryRead(encoded, out var op))
                 continue;
             if (op.Kind == OpKind.Put)
-                AddPut(limits, op.Request, ref puts);
+                AddPut(op.Request, ref puts);
             else if (op.Kind == OpKind.Txn)
-                AddTxn(limits, op.Request, ref puts);
+                AddTxn(op.Request, ref puts);
         }
 
         return puts;
     }
 
-    private static void Add(ref Dictionary<PrefixLimit, int>? puts, PrefixLimit limit, int count)
+    private static void Add(ref Dictionary<PrefixLimit, PutCost>? puts, PrefixLimit limit, PutCost cost)
     {
         puts ??= [];
-        puts[limit] = puts.GetValueOrDefault(limit) + count;
+        puts[limit] = cost.Plus(puts.GetValueOrDefault(limit));
     }
+}
+
+/// <summary>The tokens that a request needs from the two rates of a limit.</summary>
+internal readonly record struct PutCost(int Writes, long Bytes)
+{
+    public PutCost Plus(PutCost other) => new(Writes + other.Writes, Bytes + other.Bytes);
+
+    public PutCost Max(PutCost other) => new(Math.Max(Writes, other.Writes), Math.Max(Bytes, other.Bytes));
 }

@@ -147,7 +147,7 @@ public static class MetricTable
         new("kvstore_prefix_bytes", Gauge, "Bytes of the keys and latest values of the 20 largest prefixes. Only with --metrics-prefix-depth."),
         new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires."),
-        new("kvstore_limit_max", Gauge, "Keys, bytes or writes per second that the limit of a prefix allows."),
+        new("kvstore_limit_max", Gauge, "Keys, bytes, writes per second or bytes per second that the limit of a prefix allows."),
         new("kvstore_limit_used", Gauge, "Keys or bytes that a limited prefix holds."),
         new("kvstore_limit_refused_total", Counter, "Calls to this member that the limit of a prefix has refused."),
         new("kvstore_audit_lines_written_total", Counter, "Lines written to the audit log."),
