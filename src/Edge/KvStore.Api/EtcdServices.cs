@@ -42,7 +42,8 @@ public sealed class EtcdServices : IDisposable
         Table = new GrpcServiceTable();
         _passwords = new PasswordHasher(security);
         var kv = new KvService(node, nodeCalls, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, measures, options);
-        var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, options);
+        _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
+        var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures, options);
         var membership = new MembershipService(node, nodeCalls, proposals, progress, headers, options);
@@ -59,7 +60,6 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
         Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(new HealthService(Table.HasService))]);
-        _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         _top = new TopService(node, nodeCalls, _recorder, headers, options);
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);

@@ -63,6 +63,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public LimitTable Limits => _applier.Limits;
 
+    public CommandKind LastCommand => _applier.LastCommand;
+
     public WatchStatistics Watch => _watch.Statistics;
 
     /// <summary>Whether the inbox takes anything.</summary>

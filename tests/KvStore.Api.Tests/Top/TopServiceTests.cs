@@ -146,7 +146,31 @@ public sealed class TopServiceTests
 
         var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/w"));
 
-        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.Watchers}").Should().Equal("127.0.0.1 3", "k/wb/ 2", "k/wc/ 1", "reader 3");
+        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.Watchers}").Should().Equal("127.0.0.1 3", "k/wa/ 0", "k/wb/ 2", "k/wc/ 1", "reader 3");
+    }
+
+    [Fact]
+    public async Task Watchers_CreatedInALoop_CountAsNew_AlsoIfCancelledOrRefused()
+    {
+        await using var host = await AuthHost.StartAsync();
+        foreach (var (user, key, rounds) in new[] { ("reader", "k/wa/1", 5), ("plain", "k/wb/1", 2) })
+        {
+            using var stream = host.Api.Channel.OpenStream(ApiHost.Path("Watch/Watch"), new CallOptions { Headers = host.As(user) });
+            for (var id = 1; id <= rounds; id++)
+            {
+                await stream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes(key), WatchId = id } }.ToByteArray());
+                await stream.MoveNextAsync();
+                if (WatchResponse.Parser.ParseFrom(stream.Current.Span).Canceled)
+                    continue;
+                await stream.WriteAsync(new WatchRequest { CancelRequest = new() { WatchId = id } }.ToByteArray());
+                await stream.MoveNextAsync();
+            }
+        }
+
+        var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/w"));
+
+        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.NewWatchers} {row.Watchers} {row.Calls}").Should()
+            .Equal("127.0.0.1 7 0 0", "k/wa/ 5 0 0", "k/wb/ 2 0 0", "plain 2 0 0", "reader 5 0 0");
     }
 
     [Theory]

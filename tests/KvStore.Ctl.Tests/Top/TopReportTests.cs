@@ -47,6 +47,16 @@ public sealed class TopReportTests
     }
 
     [Fact]
+    public void NewWatchers_MakeARowBusy_AndHaveARateInTextAndJson()
+    {
+        var report = Report(null, Member(1, seconds: 10, Row("/written/", bytes: 9, writes: 20), new TopRow(Row("/loop/", 0, 0)) { Watchers = 1, NewWatchers = 300 }));
+
+        var row = JsonNode.Parse(TopJson.Of(report))!["prefixes"]![0]!;
+        $"{row["name"]} {row["watchers"]} {row["new_watchers"]} {row["new_watchers_per_second"]}".Should().Be("/loop/ 1 300 30");
+        string.Join('\n', TopText.Lines(report, width: 80)).Should().MatchRegex(@"\nUSER .* WATCHERS  NEW/s  ERRORS/s\n/loop/ .* 1 +30 +0\n");
+    }
+
+    [Fact]
     public void Json_OfABinaryName_HasTextAndBytes()
     {
         var row = JsonNode.Parse(TopJson.Of(Report(null, Member(1, 10, new TopRow { Name = ByteString.CopyFrom(0xff, 0x1b, 0xc3, 0xa9) }))))!["prefixes"]![0]!;

@@ -9,7 +9,7 @@ using GoStatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api;
 
 /// <summary>The Watch service. Each call is one stream of the Watch lane.</summary>
-internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeaders headers, LeaderMonitor leaders, ServiceMeasures measures, ApiOptions options)
+internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeaders headers, LeaderMonitor leaders, ServiceMeasures measures, CallRecorder? recorder, ApiOptions options)
 {
     private readonly WatchLaneSender _lane = new(node, options);
     private long _streams;
@@ -66,6 +66,8 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
             if (await MessageAsync(call, stream, requests.Current).ConfigureAwait(false) is { } posted)
             {
                 queue.User ??= call.User;
+                if (requests.Current.CreateRequest is { } create)
+                    recorder?.OnNewWatcher(call, queue.Client.Span, create.Key.Span);
                 await _lane.PostAsync(posted, cancellationToken).ConfigureAwait(false);
             }
             // Wait if the client sends requests without reading the answers; nothing else limits those.

@@ -42,6 +42,14 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         Slowest.Add(now, now - call.Arrived, slow);
     }
 
+    /// <summary>Records a request to create a watcher. The end of its call would be too late, because a stream may last for days.</summary>
+    public void OnNewWatcher(GrpcCall call, ReadOnlySpan<byte> client, ReadOnlySpan<byte> key)
+    {
+        Span<byte> user = stackalloc byte[TopOptions.NameBytesMax];
+        // An empty key means the smallest key.
+        Uses.Add(options.Time.GetTimestamp(), UseKinds.NewWatcher, 0, client, user[..WriteUser(call.User, user)], key.IsEmpty ? [0] : key);
+    }
+
     /// <summary>The bytes of the caller's IP address; empty for a Unix socket.</summary>
     public static byte[] ClientOf(GrpcCall call)
     {

@@ -62,6 +62,7 @@ internal struct UseCounts
     private int _writes;
     private int _reads;
     private int _watchers;
+    private int _newWatchers;
 
     /// <summary>Rises with each use, and falls whenever the tally is full.</summary>
     public int Weight { get; set; }
@@ -74,6 +75,7 @@ internal struct UseCounts
         _writes += One(UseKinds.Write);
         _reads += One(UseKinds.Read);
         _watchers += One(UseKinds.Watcher);
+        _newWatchers += One(UseKinds.NewWatcher);
         _writtenBytes += One(UseKinds.Write) * bytes;
         _readBytes += One(UseKinds.Read) * bytes;
 
@@ -88,6 +90,7 @@ internal struct UseCounts
         Writes = _writes,
         Reads = _reads,
         Watchers = _watchers,
+        NewWatchers = _newWatchers,
         WrittenBytes = _writtenBytes,
         ReadBytes = _readBytes,
     };

@@ -127,4 +127,5 @@ internal enum UseKinds : byte
     Write = 4,
     Read = 8,
     Watcher = 16,
+    NewWatcher = 32,
 }

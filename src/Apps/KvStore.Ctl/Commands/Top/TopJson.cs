@@ -75,6 +75,7 @@ internal static class TopJson
         Write("reads", line.Reads);
         Write("written_bytes", line.WrittenBytes);
         Write("read_bytes", line.ReadBytes);
+        Write("new_watchers", line.NewWatchers);
 
         void Write(string name, TopFigure figure)
         {

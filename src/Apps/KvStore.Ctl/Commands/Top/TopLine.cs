@@ -20,6 +20,8 @@ internal sealed class TopLine(TopRow newest)
 
     public long Watchers { get; private set; }
 
+    public TopFigure NewWatchers { get; private set; }
+
     public TopFigure Calls { get; private set; }
 
     public TopFigure Errors { get; private set; }
@@ -36,6 +38,7 @@ internal sealed class TopLine(TopRow newest)
     public void Add(TopRow row, long windowMicros)
     {
         Watchers += row.Watchers;
+        NewWatchers = Sum(NewWatchers, row.NewWatchers);
         Calls = Sum(Calls, row.Calls);
         Errors = Sum(Errors, row.Errors);
         Writes = Sum(Writes, row.Writes);
@@ -55,7 +58,8 @@ internal sealed class TopLine(TopRow newest)
         "bytes" => Bytes,
         "growth" => Growth?.Bytes ?? 0,
         "watchers" => Watchers,
-        _ => Math.Max(Calls.PerSecond, Writes.PerSecond + Reads.PerSecond + Errors.PerSecond),
+        "new-watchers" => NewWatchers.PerSecond,
+        _ => Math.Max(Calls.PerSecond, Writes.PerSecond + Reads.PerSecond + Errors.PerSecond) + NewWatchers.PerSecond,
     };
 }
 

@@ -8,7 +8,7 @@ internal sealed record TopQuery
 {
     public const int DepthMax = 32;
 
-    public static readonly string[] Sorts = ["busy", "writes", "reads", "keys", "bytes", "growth", "watchers"];
+    public static readonly string[] Sorts = ["busy", "writes", "reads", "keys", "bytes", "growth", "watchers", "new-watchers"];
 
     public ByteString Prefix { get; init; } = ByteString.Empty;
 

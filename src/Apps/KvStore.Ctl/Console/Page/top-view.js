@@ -7,7 +7,7 @@ import { href, remember } from './route.js';
 import { line, name } from './text.js';
 import { badge, bar, button, card, field, form, input, legend, load, muted, notice, select, table, tile } from './widgets.js';
 
-const SORTS = ['busy', 'writes', 'reads', 'keys', 'bytes', 'growth', 'watchers'];
+const SORTS = ['busy', 'writes', 'reads', 'keys', 'bytes', 'growth', 'watchers', 'new-watchers'];
 
 /** @type {View} */
 export const topView = ({ params, signal }) => {
@@ -42,7 +42,7 @@ const report = ({ members, truncated, total, prefixes, users, clients, slowest }
         tile('Writes per second', number(total.writes_per_second), `${size(total.written_bytes_per_second)}/s`),
         tile('Reads per second', number(total.reads_per_second), `${size(total.read_bytes_per_second)}/s`),
         tile('Stored', size(total.bytes), count(total.keys, 'key')),
-        tile('Watchers', number(total.watchers), null)),
+        tile('Watchers', number(total.watchers), `${number(total.new_watchers_per_second)} new/s`)),
     card('Prefixes', table('Prefixes', prefixes, [
         ['Prefix', row => prefixLink(row, query), 'wide'],
         ['Calls', row => bar((row.writes_per_second + row.reads_per_second) / (total.writes_per_second + total.reads_per_second))],
@@ -63,6 +63,7 @@ const RATES = [
     ['Out/s', row => size(row.read_bytes_per_second), 'number'],
     ['Errors/s', row => number(row.errors_per_second), 'number'],
     ['Watchers', row => number(row.watchers), 'number'],
+    ['New/s', row => number(row.new_watchers_per_second), 'number'],
 ];
 
 /** @param {TopPrefix} row @param {Record<string, string>} query */

@@ -27,7 +27,7 @@ interface KeyPermission { access: string; shape: 'key' | 'prefix' | 'range' | 'f
 
 interface TopRow {
     name_base64: Base64; watchers: number; errors_per_second: number; writes_per_second: number; reads_per_second: number;
-    written_bytes_per_second: number; read_bytes_per_second: number;
+    written_bytes_per_second: number; read_bytes_per_second: number; new_watchers_per_second: number;
 }
 interface TopPrefix extends TopRow { is_key: boolean; keys: number; bytes: number; bytes_per_second: number | null }
 interface SlowCall {
