@@ -85,6 +85,24 @@ public sealed class AuditTrailTests
             "'method':'Auto/Compaction','at_revision':2,'revision':8,'result':'OK'");
     }
 
+    /// <summary>The state machine refuses the first call. The second one is refused before it reaches the log.</summary>
+    [Fact]
+    public async Task Txn_RefusedByALimit_ListsBothBranches_AndClaimsNeither()
+    {
+        using var audit = new MemoryTrail(MemoryTrail.Usual);
+        var options = new ApiOptions { Time = new ManualTime(), PausedRefusalBytesMax = 0, Audit = audit.Trail };
+        var calls = new PendingCalls(options);
+        var member = new SingleNode(calls, null, audit.Trail);
+        await using var host = await ApiHost.ServeAsync(member, calls, options);
+        await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
+        await host.CallAsync<LimitSetResponse>("/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("a"), Bytes = 1 });
+        await audit.TakeAsync();
+        for (var i = 0; i < 2; i++)
+            await host.RefusalAsync("KV/Txn", new TxnRequest { Success = { Put("a") }, Failure = { Put("b") } });
+        (await audit.TakeAsync()).Should().HaveCount(2).And.AllSatisfy(line =>
+            line.Should().StartWith("'method':'KV/Txn','operations':[{'op':'Put','key':'a'},{'op':'Put','key':'b'}],").And.Contain("size limit exceeded"));
+    }
+
     [Fact]
     public async Task Reads_AreRecorded_OnlyIfTheyOverlapThePolicy()
     {

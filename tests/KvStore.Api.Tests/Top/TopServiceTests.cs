@@ -83,6 +83,29 @@ public sealed class TopServiceTests
     }
 
     [Fact]
+    public async Task FailedTxn_CountsAtItsFirstPut_OrElseAtAnotherKey()
+    {
+        await using var host = await ApiHost.StartAsync();
+        host.Member.Apply(StateMachine.CommandKind.LimitSet, new Protocol.PrefixLimits.LimitSetRequest { Prefix = Bytes("full"), Bytes = 1 });
+        var never = new Compare { Key = Bytes("compared/k"), Version = 5 };
+        var future = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("future/k"), Revision = 99 } };
+        TxnRequest[] refused =
+        [
+            new() { Success = { Write("full-batch/1"), Write("full-batch/2") } },
+            new() { Success = { Read("other/k"), Write("full-then/k") }, Failure = { Write("other/k") } },
+            new() { Compare = { never }, Success = { Read("other/k") }, Failure = { new RequestOp { RequestTxn = new() { Success = { Write("full-else/k") } } } } },
+            new() { Compare = { never }, Failure = { future } },
+        ];
+        foreach (var txn in refused)
+            await host.RefusalAsync("KV/Txn", txn);
+
+        var report = await host.CallAsync<TopResponse>(TopService.Path, Request());
+
+        Sorted(report.Prefixes, row => $"w{row.Writes} r{row.Reads} e{row.Errors}").Should().Equal(
+            "full-batch/ w0 r0 e1", "full-else/ w0 r0 e1", "full-then/ w0 r0 e1", "future/ w0 r0 e1");
+    }
+
+    [Fact]
     public async Task Call_RefusedBeforeItsUserIsIdentified_CountsForThatUser()
     {
         await using var host = await AuthHost.StartAsync();

@@ -130,7 +130,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
             return context.Refuse(EtcdErrors.TooManyRequests);
         var reply = await limits.ProposeAsync(call, kind, request).ConfigureAwait(false);
-        if (kind == CommandKind.Txn)
+        if (kind == CommandKind.Txn && reply.Error is null)
             call.FailedBranches = TxnBranches.Failed(reply.Body.Span);
         return reply.Error is { } refused ? context.Refuse(refused) : headers.Answer(reply.Revision, reply.Body);
     }

@@ -37,19 +37,45 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
 
     private void AddTxn(TxnFields txn, int nesting)
     {
-        var branch = (_failedBranches & 1) == 0 ? txn.Success : txn.Failure;
-        _failedBranches >>= 1;
-        // A failed call counts once, at its first key.
-        while ((isOk || !_hasAdded) && branch.MoveNext())
-        {
-            if (OpFields.TryRead(branch.Current, out var op))
-                AddOperation(op.Kind, op.Request, nesting + 1);
-        }
+        if (isOk)
+            AddBranchThatRan(txn, nesting);
+        else if (!TryAddFirst(txn, nesting, onlyPuts: true))
+            TryAddFirst(txn, nesting, onlyPuts: false);
 
         // Otherwise a loop of failing compare-and-swaps would have no prefix.
         var compares = txn.Compares;
         if (nesting == 0 && !_hasAdded && compares.MoveNext() && CompareFields.TryRead(compares.Current, out var compare))
             AddRead(compare.Key);
+    }
+
+    private void AddBranchThatRan(TxnFields txn, int nesting)
+    {
+        var branch = (_failedBranches & 1) == 0 ? txn.Success : txn.Failure;
+        _failedBranches >>= 1;
+        while (branch.MoveNext())
+        {
+            if (OpFields.TryRead(branch.Current, out var op))
+                AddOperation(op.Kind, op.Request, nesting + 1);
+        }
+    }
+
+    /// <summary>A failed transaction counts once, and its branch is unknown. Puts come first, because limits and the quota refuse only them.</summary>
+    private bool TryAddFirst(TxnFields txn, int nesting, bool onlyPuts) =>
+        TryAddFirst(txn.Success, nesting + 1, onlyPuts) || TryAddFirst(txn.Failure, nesting + 1, onlyPuts);
+
+    private bool TryAddFirst(FieldCursor branch, int nesting, bool onlyPuts)
+    {
+        while (!_hasAdded && branch.MoveNext())
+        {
+            if (!OpFields.TryRead(branch.Current, out var op))
+                continue;
+            if (op.Kind == OpKind.Txn && nesting <= RequestValidator.NestedTxnsMax && TxnFields.TryRead(op.Request, out var nested))
+                TryAddFirst(nested, nesting, onlyPuts);
+            else if (op.Kind == OpKind.Put || (!onlyPuts && op.Kind != OpKind.Txn))
+                AddOperation(op.Kind, op.Request, nesting);
+        }
+
+        return _hasAdded;
     }
 
     private void AddRead(ReadOnlySpan<byte> key)
