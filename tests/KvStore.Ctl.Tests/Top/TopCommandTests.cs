@@ -39,6 +39,32 @@ public sealed class TopCommandTests(OneMember member)
     }
 
     [Fact]
+    public async Task Member_ThatAdvertisesClearText_IsNotCalled_IfAllEndpointsUseTls()
+    {
+        using var folder = new TestFolder();
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
+        var secure = "https://" + members[0].Endpoint;
+        using ServerProcess first = members[0].With("--auto-tls", "--listen-client-urls", secure, "--advertise-client-urls", secure), second = members[1];
+        first.Start();
+        second.Start();
+        await Task.WhenAll(first.UntilReadyAsync(), second.UntilReadyAsync());
+
+        string[] top = ["--insecure-skip-tls-verify", "top", "-w", "json", "--interval=0"];
+        var run = new CtlRun();
+        // The first member may not have applied the second one's URL yet.
+        await UntilAsync(async () =>
+        {
+            await (run = new CtlRun()).RunAsync(["--endpoints", secure, .. Patient, .. top]);
+            return JsonNode.Parse(run.Output)!["members"]!.AsArray().Count == 2;
+        });
+
+        JsonNode.Parse(run.Output)!["members"]!.AsArray().Select(each => $"{each!["error"]}").Should()
+            .Equal("", "the member advertises no address with TLS; add its address to --endpoints");
+        run.Errors.Should().Be("Error: the figures are incomplete: no report from m2\n");
+        await RunAsync($"{secure},http://{second.Endpoint}", top);
+    }
+
+    [Fact]
     public async Task Put_OnARealMember_IsInTheTableTheStagesAndTheMetrics()
     {
         using var folder = new TestFolder();

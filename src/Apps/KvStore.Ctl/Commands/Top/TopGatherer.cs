@@ -51,11 +51,16 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         var found = given.FirstOrDefault(asked => asked.Answer?.Header.MemberId == member.ID)
             ?? given.FirstOrDefault(asked => asked.Answer is null && member.ClientURLs.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint))
-            ?? await AskAsync([.. member.ClientURLs], request, cancellationToken).ConfigureAwait(false);
+            ?? await AskAdvertisedAsync(member, request, cancellationToken).ConfigureAwait(false);
         if (found.Answer is { } answer && answer.Header.MemberId != member.ID)
             found = found with { Answer = null, Failure = new CtlException(ExitCode.Error, "another member answers at its URL; add its own address to --endpoints") };
         return found with { Id = member.ID, Name = member.Name };
     }
+
+    private async Task<TopMember> AskAdvertisedAsync(Member member, TopRequest request, CancellationToken cancellationToken) =>
+        AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints) is { Length: > 0 } urls
+            ? await AskAsync(urls, request, cancellationToken).ConfigureAwait(false)
+            : new TopMember(string.Join(',', member.ClientURLs)) { Failure = new CtlException(ExitCode.Error, AdvertisedUrls.NoneWithTls + "; add its address to --endpoints") };
 
     private async Task<TopMember> AskAsync(string[] endpoints, TopRequest request, CancellationToken cancellationToken)
     {

@@ -54,12 +54,8 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     {
         if (_memberAtGiven.ContainsValue(member.ID))
             return _memberAtGiven.Keys.Where(endpoint => _memberAtGiven[endpoint] == member.ID);
-        // A password that was given for TLS must not go to an advertised address in clear text.
-        return client.Options.Endpoints.All(IsEncrypted) ? member.ClientURLs.Where(IsEncrypted) : member.ClientURLs;
+        return AdvertisedUrls.Usable(member, client.Options.Endpoints);
     }
-
-    private static bool IsEncrypted(string endpoint) =>
-        endpoint.StartsWith("https:", StringComparison.OrdinalIgnoreCase) || endpoint.StartsWith("unixs:", StringComparison.OrdinalIgnoreCase);
 
     private Task<StatusReply> AskAsync(string endpoint, CancellationToken cancellation) =>
         _probes.GetOrAdd(endpoint, url => new StatusProbe(url, client.Options)).AskAsync(cancellation);
@@ -73,7 +69,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
         {
             { Failure: { } failure } => PageJson.Error(failure),
             not null => "another member answers at this address",
-            _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : "the member advertises no address with TLS",
+            _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : AdvertisedUrls.NoneWithTls,
         };
         return new(member, other?.Endpoint, Status: null, error, other?.Failure is GrpcException { Code: StatusCode.PermissionDenied });
     }
