@@ -15,6 +15,14 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public void Dispose() => _raw.Dispose();
 
     [Fact]
+    public void Table_SamePathTwice_IsRefused()
+    {
+        var table = new GrpcServiceTable();
+        table.AddEcho();
+        Invoking(table.AddEcho).Should().ThrowExactly<ArgumentException>();
+    }
+
+    [Fact]
     public async Task Unary_PlainMessage_EchoesWithStatusZero()
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([1, 2, 3]));

@@ -13,8 +13,10 @@ internal static class CtlComparison
     /// <param name="known">Where another answer is wanted than that of 3.5.</param>
     /// <param name="runAsync">Runs a script with a tool against a server, in a folder of its own.</param>
     /// <param name="isAlsoAtEtcd">Whether kvctl is run at etcd, too.</param>
+    /// <param name="etcdctlStart">Which lines etcdctl runs at this server.</param>
     /// <returns>The output of kvctl against this server.</returns>
-    public static async Task<IReadOnlyList<ScriptStep>> RunAsync(string name, IReadOnlyList<KnownDifference> known, RunScript runAsync, bool isAlsoAtEtcd = true)
+    public static async Task<IReadOnlyList<ScriptStep>> RunAsync(
+        string name, IReadOnlyList<KnownDifference> known, RunScript runAsync, bool isAlsoAtEtcd = true, ToolStart etcdctlStart = ToolStart.WhereNew)
     {
         var script = ScriptLine.ReadAll(name + ".txt");
         // Lines that need no server do not have to run against both servers.
@@ -23,7 +25,7 @@ internal static class CtlComparison
         var recorded = RecordedAnswers.OfAsync("Ctl/testdata/" + name, () => RunAsync(script, Checkout.Etcdctl, ToolStart.Always, Checkout.Etcd, "1"));
         var runs = await Task.WhenAll(
             recorded,
-            RunAsync(served, Checkout.Etcdctl, ToolStart.WhereNew, Checkout.Server, "2"),
+            RunAsync(served, Checkout.Etcdctl, etcdctlStart, Checkout.Server, "2"),
             RunAsync(isAlsoAtEtcd ? served : script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Server, "3"),
             isAlsoAtEtcd ? RunAsync(script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Etcd, "4") : recorded).ConfigureAwait(false);
         var ofServed = runs[0].Where(step => !step.NeedsNoServer).ToList();

@@ -35,7 +35,9 @@ public sealed class CtlComparisonTests
     [Fact]
     public async Task ScriptOfUsers_ByBothToolsAgainstBothServers_PrintsTheSame()
     {
-        var ours = await CompareAsync("users", KnownDifference.ReadAll("differences.txt"));
+        // One command has other answers for other users, so etcdctl runs every line.
+        var ours = await CtlComparison.RunAsync(
+            "users", KnownDifference.ReadAll("differences.txt"), (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, []), etcdctlStart: ToolStart.Always);
         ours.Should().Contain(step => step.Result.Contains("Error: etcdserver: permission denied", StringComparison.Ordinal));
     }
 
