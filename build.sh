@@ -282,6 +282,7 @@ run_tests() {
   local options=() projects=() fetching
   if [ "${1:-}" = --times ]; then options=(--times); shift; fi
   need_program openssl "for the certificates"
+  need_program jq "for the commands of the manual"
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_ETCD_OLD_DIR="$CACHE/etcd-old/usr/bin" KVSTORE_PROMTOOL_DIR="$CACHE/prometheus/usr/bin"
   if [ -n "${1:-}" ]; then
     mapfile -t projects < <(find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort)

@@ -101,7 +101,8 @@ public sealed class ConfigurationFailureTests
                 var change = new Event { Kv = Name(start, isFirst ? "from the old watch" : "newest") };
                 await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = start }, Events = { change } });
                 sent.TrySetResult();
-                await Task.Delay(Timeout.Infinite, call.CancellationToken);
+                // The stream stays open until the client ends it.
+                await requests.MoveNext(call.CancellationToken);
             }));
         using var root = Build(member.Endpoint, TimeProvider.System, onFailure: null);
         (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(6);
