@@ -85,7 +85,7 @@ public sealed class ProxyFailoverTests
 
     private static async Task LoseQuorumAsync(RunningProxy proxy, ServerProcess victim)
     {
-        using var strict = new TestClient(proxy.Address, new Caller(null, RequiresLeader: true));
+        using var strict = new TestClient(proxy.Address, new CallerHeaders(null, RequiresLeader: true));
         TestWatches? open = null;
         await UntilDoneAsync(() => (open = strict.Watches()).CreateAsync("other"));
 

@@ -143,7 +143,7 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
     }
 
     private static async Task<TestClient> LogInAsync(RunningProxy proxy, string name) => new(proxy.Address,
-        new Caller((await proxy.Client.CallAsync(Paths.Authenticate, new AuthenticateRequest { Name = name, Password = name }, AuthenticateResponse.Parser)).Token, RequiresLeader: false));
+        new CallerHeaders((await proxy.Client.CallAsync(Paths.Authenticate, new AuthenticateRequest { Name = name, Password = name }, AuthenticateResponse.Parser)).Token, RequiresLeader: false));
 
     private string[] Serving() => [$"--trusted-ca-file={Ca}", $"--cert-file={_folder.Combine("nameless.crt")}", $"--key-file={_folder.Combine("all.key")}"];
 

@@ -108,10 +108,10 @@ public sealed class WatchHubTests
     private static List<WatchResponse> Read(WatchClient client)
     {
         var responses = new List<WatchResponse>();
-        while (client.Outbox.Responses.TryRead(out var response))
+        while (client.Queue.Responses.TryRead(out var response))
         {
             responses.Add(WatchResponse.Parser.ParseFrom((byte[])[.. response.Head.Span, .. response.Body.Span]));
-            client.Outbox.OnSent(response);
+            client.Queue.OnSent(response);
         }
 
         return responses;

@@ -109,7 +109,7 @@ public sealed class GrpcProxy : IAsyncDisposable
                 Body = call.Method.Path switch
                 {
                     Paths.Range => await _forwarder.RangeAsync(call, request.Bytes.ToArray(), ending.Token).ConfigureAwait(false),
-                    Paths.MemberList when _options.AdvertisedUrl.Length > 0 => (await _registration.ListAsync(Caller.Of(call), ending.Token).ConfigureAwait(false)).ToByteArray(),
+                    Paths.MemberList when _options.AdvertisedUrl.Length > 0 => (await _registration.ListAsync(CallerHeaders.Of(call), ending.Token).ConfigureAwait(false)).ToByteArray(),
                     _ => await _forwarder.ForwardAsync(call, request.Bytes.ToArray(), ending.Token).ConfigureAwait(false),
                 },
             };

@@ -29,7 +29,7 @@ public sealed class ProxyMonitoring
     {
         try
         {
-            await _upstream.CallAsync(Paths.Range, _healthRead, new Caller(Token: null, RequiresLeader: true), _healthTimeMax, cancellationToken).ConfigureAwait(false);
+            await _upstream.CallAsync(Paths.Range, _healthRead, new CallerHeaders(Token: null, RequiresLeader: true), _healthTimeMax, cancellationToken).ConfigureAwait(false);
             return null;
         }
         catch (GrpcException failure)

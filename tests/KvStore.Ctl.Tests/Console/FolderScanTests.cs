@@ -75,8 +75,8 @@ public sealed class FolderScanTests
 
         public FolderScan Scan(string prefix, string delimiter, string[] allowed)
         {
-            var readable = KeyInterval.Union(allowed.Select(start => KeyInterval.Prefix(GoText.ToBytes(start))));
-            return new(ReadAsync, GoText.ToBytes(prefix), GoText.ToBytes(delimiter), [.. KeyInterval.Prefix(GoText.ToBytes(prefix)).Within(readable)], _time);
+            var readable = ScanRange.Union(allowed.Select(start => ScanRange.Prefix(GoText.ToBytes(start))));
+            return new(ReadAsync, GoText.ToBytes(prefix), GoText.ToBytes(delimiter), [.. ScanRange.Prefix(GoText.ToBytes(prefix)).Within(readable)], _time);
         }
 
         private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellation)

@@ -4,7 +4,7 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy.Tests;
 
 /// <summary>A client that never repeats or resumes, so that it hides no fault of a proxy.</summary>
-internal sealed class TestClient(string endpoint, Caller caller = default, TlsClientOptions? tls = null) : IDisposable
+internal sealed class TestClient(string endpoint, CallerHeaders caller = default, TlsClientOptions? tls = null) : IDisposable
 {
     public GrpcChannel Channel { get; } = new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience });
 

@@ -66,7 +66,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     private async Task CallAsync(HttpContext http, MethodDescriptor method, PipeReader body)
     {
         var (metadata, timeout) = (GatewayHeaders.Metadata(http.Request.Headers), GatewayHeaders.Timeout(http.Request.Headers));
-        var values = new JsonValues(body, _bodyBytesMax);
+        var values = new JsonObjectReader(body, _bodyBytesMax);
         // A single request is read before the call begins, so an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
         if (!method.IsClientStreaming && await values.NextAsync(http.RequestAborted).ConfigureAwait(false) is { } json)
@@ -146,7 +146,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>Answers are sent while requests still arrive. The end of the requests does not end a watch.</summary>
-    private static async Task StreamAsync(HttpContext http, MethodDescriptor method, LocalChannel channel, JsonValues values, ReadOnlyMemory<byte> request)
+    private static async Task StreamAsync(HttpContext http, MethodDescriptor method, LocalChannel channel, JsonObjectReader values, ReadOnlyMemory<byte> request)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         using var call = channel.Invoker.AsyncDuplexStreamingCall(JsonMethod(method), host: null, default);
@@ -176,7 +176,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// Sends the request that was read before, or all requests in the body. As in etcd, an invalid request ends only the sending; the
     /// stream continues without it.
     /// </summary>
-    private static async Task SendAsync(IClientStreamWriter<Request> requests, MethodDescriptor method, JsonValues values, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
+    private static async Task SendAsync(IClientStreamWriter<Request> requests, MethodDescriptor method, JsonObjectReader values, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
     {
         try
         {

@@ -39,7 +39,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         }
     }
 
-    public async Task<MemberListResponse> ListAsync(Caller caller, CancellationToken cancellationToken)
+    public async Task<MemberListResponse> ListAsync(CallerHeaders caller, CancellationToken cancellationToken)
     {
         var list = new MemberListResponse { Header = new ResponseHeader() };
         if (options.ResolverPrefix.Length > 0)

@@ -17,7 +17,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
 
     /// <summary>Only reads are repeated after they were sent.</summary>
-    public async Task<byte[]> CallAsync(string path, byte[] request, Caller caller, TimeSpan? timeout, CancellationToken cancellationToken)
+    public async Task<byte[]> CallAsync(string path, byte[] request, CallerHeaders caller, TimeSpan? timeout, CancellationToken cancellationToken)
     {
         var call = OptionsOf(caller) with { Timeout = timeout, Repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never };
         var counted = Take();
@@ -36,11 +36,11 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     }
 
     /// <summary>For the proxy's own requests.</summary>
-    public async Task<T> AskAsync<T>(string path, IMessage request, MessageParser<T> answers, Caller caller, CancellationToken cancellationToken)
+    public async Task<T> AskAsync<T>(string path, IMessage request, MessageParser<T> answers, CallerHeaders caller, CancellationToken cancellationToken)
         where T : IMessage<T> =>
         answers.ParseFrom(await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false));
 
-    public UpstreamCall Open(string path, Caller caller)
+    public UpstreamCall Open(string path, CallerHeaders caller)
     {
         var call = OptionsOf(caller);
         var counted = Take();
@@ -61,7 +61,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 
     public void Dispose() => Use([]);
 
-    private CallOptions OptionsOf(Caller caller)
+    private CallOptions OptionsOf(CallerHeaders caller)
     {
         var headers = caller.ToHeaders();
         // Members ignore the name in the certificate of a call with this header.

@@ -53,7 +53,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         var call = GrpcCall.Of(context);
         var entered = keys.Enter(call.Method.Path, request.Bytes.ToArray());
-        using var source = upstream.Open(call.Method.Path, Caller.Of(call));
+        using var source = upstream.Open(call.Method.Path, CallerHeaders.Of(call));
         await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
         await source.Stream.CompleteAsync().ConfigureAwait(false);
         while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))
@@ -62,7 +62,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
 
     private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
     {
-        var caller = Caller.Of(call);
+        var caller = CallerHeaders.Of(call);
         var question = new RangeCache.Question(caller.Token, new RangeRequest(range) { Serializable = true }.ToByteString());
         // A proxy that has just started does not know what its clients have read before.
         var maySerialize = range.Serializable && !(options.OrdersReads && Volatile.Read(ref _revision) == 0);
@@ -79,7 +79,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>Null if reads must be in order and the member is behind.</summary>
-    private async Task<byte[]?> ReadSerializableAsync(GrpcCall call, Caller caller, RangeCache.Question question, KeySpan span, CancellationToken cancellationToken)
+    private async Task<byte[]?> ReadSerializableAsync(GrpcCall call, CallerHeaders caller, RangeCache.Question question, KeySpan span, CancellationToken cancellationToken)
     {
         RangeCache.Entry? entry = null;
         // Only a member knows whether it has a leader.
@@ -100,7 +100,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     private async Task<byte[]> SendAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
         var path = call.Method.Path;
-        return keys.Leave(path, await upstream.CallAsync(path, keys.Enter(path, request), Caller.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
+        return keys.Leave(path, await upstream.CallAsync(path, keys.Enter(path, request), CallerHeaders.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;

@@ -13,14 +13,14 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
     private const int WaitingMax = 64;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<Caller, (Renewals Renewals, int Clients)> _shared = [];
+    private readonly Dictionary<CallerHeaders, (Renewals Renewals, int Clients)> _shared = [];
 
     public int Streams => _shared.Count;
 
     public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        var caller = Caller.Of(call);
+        var caller = CallerHeaders.Of(call);
         var answers = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(WaitingMax);
         var renewals = Join(caller);
         try
@@ -47,7 +47,7 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
         }
     }
 
-    private Renewals Join(Caller caller)
+    private Renewals Join(CallerHeaders caller)
     {
         lock (_lock)
         {
@@ -57,7 +57,7 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
         }
     }
 
-    private bool LeaveAsLast(Caller caller)
+    private bool LeaveAsLast(CallerHeaders caller)
     {
         lock (_lock)
         {

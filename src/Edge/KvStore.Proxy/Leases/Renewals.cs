@@ -15,14 +15,14 @@ internal sealed class Renewals : IAsyncDisposable
     private const int BatchMax = 1024;
 
     private readonly Upstream _upstream;
-    private readonly Caller _caller;
+    private readonly CallerHeaders _caller;
     private readonly GrpcProxyOptions _options;
     private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(BatchMax);
     private readonly CancellationTokenSource _closing = new();
     private readonly Task _running;
     private UpstreamCall? _call;
 
-    public Renewals(Upstream upstream, Caller caller, GrpcProxyOptions options)
+    public Renewals(Upstream upstream, CallerHeaders caller, GrpcProxyOptions options)
     {
         _upstream = upstream;
         _caller = caller;

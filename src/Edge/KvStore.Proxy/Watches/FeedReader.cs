@@ -23,7 +23,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     /// Tries the members until one answers, and returns its answer. If it has accepted the watch, <paramref name="begin"/> returns the feed,
     /// which is then read until it has no watchers.
     /// </summary>
-    public async Task<WatchResponse> OpenAsync(WatchRequest request, Caller caller, Func<ResponseHeader, Feed?> begin, CancellationToken cancellationToken)
+    public async Task<WatchResponse> OpenAsync(WatchRequest request, CallerHeaders caller, Func<ResponseHeader, Feed?> begin, CancellationToken cancellationToken)
     {
         var started = options.Time.GetTimestamp();
         for (var pause = _retryPauseMin; ; pause = 2 * pause < _retryPauseMax ? 2 * pause : _retryPauseMax)

@@ -3,21 +3,21 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>The watchers of one stream of a client, and its request for progress. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
-internal sealed class WatchClient(Outbox outbox)
+internal sealed class WatchClient(ResponseQueue queue)
 {
     /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
     public const long NoWatcher = -1;
 
-    private readonly HashSet<Watcher> _awaitingProgress = [];
+    private readonly HashSet<ProxyWatcher> _awaitingProgress = [];
     private bool _asksAgain;
     private long _nextId;
 
-    public Outbox Outbox => outbox;
+    public ResponseQueue Queue => queue;
 
-    public Dictionary<long, Watcher> Watchers { get; } = [];
+    public Dictionary<long, ProxyWatcher> Watchers { get; } = [];
 
     /// <summary>The watchers without a feed.</summary>
-    public HashSet<Watcher> Paused { get; } = [];
+    public HashSet<ProxyWatcher> Paused { get; } = [];
 
     public Signal HasPaused { get; } = new();
 
@@ -34,21 +34,21 @@ internal sealed class WatchClient(Outbox outbox)
         return _nextId++;
     }
 
-    public void Add(Watcher watcher)
+    public void Add(ProxyWatcher watcher)
     {
         Watchers.Add(watcher.Id, watcher);
         if (_awaitingProgress.Count > 0)
             _awaitingProgress.Add(watcher);
     }
 
-    public void Remove(Watcher watcher)
+    public void Remove(ProxyWatcher watcher)
     {
         Watchers.Remove(watcher.Id);
         Paused.Remove(watcher);
         OnProgress(watcher);
     }
 
-    public bool AwaitsProgress(Watcher watcher) => _awaitingProgress.Contains(watcher);
+    public bool AwaitsProgress(ProxyWatcher watcher) => _awaitingProgress.Contains(watcher);
 
     /// <summary>Requests that come while one is open get one further answer together.</summary>
     public void RequestProgress()
@@ -63,7 +63,7 @@ internal sealed class WatchClient(Outbox outbox)
         }
     }
 
-    public void OnProgress(Watcher watcher)
+    public void OnProgress(ProxyWatcher watcher)
     {
         if (!_awaitingProgress.Remove(watcher) || _awaitingProgress.Count > 0 || Watchers.Count == 0)
             return;
@@ -72,7 +72,7 @@ internal sealed class WatchClient(Outbox outbox)
             RequestProgress();
     }
 
-    public void SendProgress(Watcher watcher) => SendProgress(watcher.Id, watcher.ProgressMin = watcher.Next - 1);
+    public void SendProgress(ProxyWatcher watcher) => SendProgress(watcher.Id, watcher.ProgressMin = watcher.Next - 1);
 
     /// <summary>Feeds advance independently. If no single revision is true for all watchers, each gets its own.</summary>
     private void SendProgress()
@@ -91,5 +91,5 @@ internal sealed class WatchClient(Outbox outbox)
             SendProgress(NoWatcher, reached);
     }
 
-    private void SendProgress(long id, long revision) => outbox.Add(new WatchResponse { Header = new ResponseHeader(Header) { Revision = revision }, WatchId = id });
+    private void SendProgress(long id, long revision) => queue.Add(new WatchResponse { Header = new ResponseHeader(Header) { Revision = revision }, WatchId = id });
 }

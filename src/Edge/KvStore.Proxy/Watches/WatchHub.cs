@@ -15,7 +15,7 @@ namespace KvStore.Proxy;
 /// <remarks>
 /// P-1: a watcher begins and resumes on a feed that was opened with its own token. So a member authorizes each watcher.
 /// P-2: a watcher's Next is never below its feed's, and it gets no event below its Next. So no event is lost or repeated.
-/// P-3: a full outbox gets no events. A paused watcher needs memory only for its request and its revision.
+/// P-3: a full queue gets no events. A paused watcher needs memory only for its request and its revision.
 /// </remarks>
 internal sealed class WatchHub(GrpcProxyOptions options)
 {
@@ -39,7 +39,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    public WatchClient Open() => new(new Outbox(_waitingBytes, options));
+    public WatchClient Open() => new(new ResponseQueue(_waitingBytes, options));
 
     /// <summary>Answers a request that a member has accepted. Returns the feed to read, or null if the member's watch is not needed.</summary>
     public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
@@ -48,12 +48,12 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         {
             if (RefusalOf(client, request, topic) is { } reason)
             {
-                client.Outbox.Add(new WatchResponse { Header = created, WatchId = WatchClient.NoWatcher, Created = true, Canceled = true, CancelReason = reason });
+                client.Queue.Add(new WatchResponse { Header = created, WatchId = WatchClient.NoWatcher, Created = true, Canceled = true, CancelReason = reason });
                 return null;
             }
 
             var isFromNow = request.StartRevision == 0;
-            var watcher = new Watcher(request.WatchId != 0 ? request.WatchId : client.TakeId(), client, topic)
+            var watcher = new ProxyWatcher(request.WatchId != 0 ? request.WatchId : client.TakeId(), client, topic)
             {
                 Next = isFromNow ? created.Revision + 1 : request.StartRevision,
                 ProgressMin = isFromNow ? created.Revision : request.StartRevision,
@@ -61,20 +61,20 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             _watchers++;
             _keyBytes += topic.Request.Length;
             client.Add(watcher);
-            client.Outbox.Add(new WatchResponse { Header = created, WatchId = watcher.Id, Created = true });
+            client.Queue.Add(new WatchResponse { Header = created, WatchId = watcher.Id, Created = true });
             return Begin(watcher, created);
         }
     }
 
     /// <summary>Those that are furthest behind come first, so that none starves.</summary>
-    public List<Watcher> PausedOf(WatchClient client)
+    public List<ProxyWatcher> PausedOf(WatchClient client)
     {
         lock (_lock)
             return [.. client.Paused.OrderBy(static watcher => watcher.Next)];
     }
 
     /// <summary>As <see cref="Create"/>, for a paused watcher. The client may have cancelled it meanwhile.</summary>
-    public Feed? Resume(Watcher watcher, ResponseHeader created)
+    public Feed? Resume(ProxyWatcher watcher, ResponseHeader created)
     {
         lock (_lock)
             return watcher.Client.Paused.Remove(watcher) ? Begin(watcher, created) : null;
@@ -135,7 +135,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
                 watcher.Client.Header = progress.Header;
                 if (progress.WatchId == WatchClient.NoWatcher)
                     watcher.Client.OnProgress(watcher);
-                else if (!watcher.Client.Outbox.IsFull)
+                else if (!watcher.Client.Queue.IsFull)
                     watcher.Client.SendProgress(watcher);
             }
 
@@ -179,7 +179,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         return _watchers >= options.WatchersMax || _keyBytes + topic.Request.Length > options.WatchKeyBytesMax ? EtcdErrors.TooManyRequests.Text : null;
     }
 
-    private Feed? Begin(Watcher watcher, ResponseHeader created)
+    private Feed? Begin(ProxyWatcher watcher, ResponseHeader created)
     {
         var feed = new Feed(watcher.Topic, created.Revision) { Next = watcher.Next };
         _feeds++;
@@ -189,9 +189,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         return watcher.Feed == feed ? feed : null;
     }
 
-    private bool TrySend(Watcher watcher, EventBatch batch)
+    private bool TrySend(ProxyWatcher watcher, EventBatch batch)
     {
-        if (watcher.Client.Outbox.IsFull)
+        if (watcher.Client.Queue.IsFull)
         {
             // There was no event before this batch, so a compaction of those revisions must not end the watcher.
             watcher.Next = Math.Max(watcher.Next, batch.FirstRevision);
@@ -200,7 +200,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
 
         foreach (var body in batch.From(watcher.Next))
-            watcher.Client.Outbox.Add(new EventsResponse { Head = watcher.EncodedId, Body = body });
+            watcher.Client.Queue.Add(new EventsResponse { Head = watcher.EncodedId, Body = body });
         watcher.Client.Header = batch.Header;
         (watcher.ProgressMin, watcher.Next) = (batch.LastRevision, batch.LastRevision + 1);
         return true;
@@ -221,7 +221,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    private void Attach(Watcher watcher, Feed feed)
+    private void Attach(ProxyWatcher watcher, Feed feed)
     {
         watcher.Feed = feed;
         feed.Watchers.Add(watcher);
@@ -230,7 +230,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             feed.ProgressWanted.Set();
     }
 
-    private void Detach(Watcher watcher)
+    private void Detach(ProxyWatcher watcher)
     {
         if (watcher.Feed is not { } feed)
             return;
@@ -245,20 +245,20 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         feed.Unused.Set();
     }
 
-    private void Pause(Watcher watcher)
+    private void Pause(ProxyWatcher watcher)
     {
         Detach(watcher);
         watcher.Client.Paused.Add(watcher);
         watcher.Client.HasPaused.Set();
     }
 
-    private void End(Watcher watcher, WatchResponse canceled)
+    private void End(ProxyWatcher watcher, WatchResponse canceled)
     {
-        watcher.Client.Outbox.Add(new WatchResponse(canceled) { WatchId = watcher.Id });
+        watcher.Client.Queue.Add(new WatchResponse(canceled) { WatchId = watcher.Id });
         Remove(watcher);
     }
 
-    private void Remove(Watcher watcher)
+    private void Remove(ProxyWatcher watcher)
     {
         Detach(watcher);
         watcher.Client.Remove(watcher);
@@ -271,5 +271,5 @@ internal sealed class WatchHub(GrpcProxyOptions options)
 /// <param name="Paused">Watchers that wait for their client or for a member.</param>
 /// <param name="WatchesSaved">How many more watches the members would have without sharing.</param>
 /// <param name="EventsSaved">How many more events the members would have sent without sharing.</param>
-/// <param name="WaitingBytes">In all outboxes.</param>
+/// <param name="WaitingBytes">In all queues.</param>
 internal readonly record struct WatchFigures(int Watchers, int Paused, int WatchesSaved, long EventsSaved, long WaitingBytes);

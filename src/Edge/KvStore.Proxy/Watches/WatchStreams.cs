@@ -14,22 +14,22 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        var caller = Caller.Of(call);
+        var caller = CallerHeaders.Of(call);
         await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
         var client = hub.Open();
         try
         {
             await StreamTasks.RunAsync(
-                [ending => WatchAsync(client, caller, requests, ending), ending => WriteAsync(client.Outbox, call, responses, ending)], call.CancellationToken).ConfigureAwait(false);
+                [ending => WatchAsync(client, caller, requests, ending), ending => WriteAsync(client.Queue, call, responses, ending)], call.CancellationToken).ConfigureAwait(false);
         }
         finally
         {
-            client.Outbox.Release();
+            client.Queue.Release();
         }
     }
 
     /// <summary>The watchers end after the tasks that create them, and without waiting for a write to a client that does not read.</summary>
-    private async Task WatchAsync(WatchClient client, Caller caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken cancellationToken)
+    private async Task WatchAsync(WatchClient client, CallerHeaders caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken cancellationToken)
     {
         try
         {
@@ -43,7 +43,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     // One request at a time, because clients match the answers by their order. As in a member, unknown requests are ignored.
-    private async Task ReadAsync(WatchClient client, Caller caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken ending)
+    private async Task ReadAsync(WatchClient client, CallerHeaders caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken ending)
     {
         while (await requests.MoveNext(ending).ConfigureAwait(false))
         {
@@ -54,8 +54,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
                 continue;
             }
 
-            if (client.Outbox.IsFull)
-                await client.Outbox.UntilRoomAsync(ending).ConfigureAwait(false);
+            if (client.Queue.IsFull)
+                await client.Queue.UntilRoomAsync(ending).ConfigureAwait(false);
             if (request.CreateRequest is { } create)
                 await CreateAsync(client, caller, create, ending).ConfigureAwait(false);
             else if (request.ProgressRequest is not null)
@@ -63,23 +63,23 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    private async Task CreateAsync(WatchClient client, Caller caller, WatchCreateRequest request, CancellationToken ending)
+    private async Task CreateAsync(WatchClient client, CallerHeaders caller, WatchCreateRequest request, CancellationToken ending)
     {
         keys.Enter(request);
         var topic = Topic.Of(request, caller);
         var answer = await feeds.OpenAsync(topic.From(request.StartRevision), caller, created => hub.Create(client, request, topic, created), ending).ConfigureAwait(false);
         if (answer.Canceled)
-            client.Outbox.Add(new WatchResponse(answer) { WatchId = WatchClient.NoWatcher });
+            client.Queue.Add(new WatchResponse(answer) { WatchId = WatchClient.NoWatcher });
     }
 
-    private async Task ResumeAsync(WatchClient client, Caller caller, CancellationToken ending)
+    private async Task ResumeAsync(WatchClient client, CallerHeaders caller, CancellationToken ending)
     {
         while (true)
         {
             await client.HasPaused.WaitAsync(ending).ConfigureAwait(false);
             foreach (var watcher in hub.PausedOf(client))
             {
-                await client.Outbox.UntilRoomAsync(ending).ConfigureAwait(false);
+                await client.Queue.UntilRoomAsync(ending).ConfigureAwait(false);
                 var answer = await feeds.OpenAsync(watcher.Topic.From(watcher.Next), caller, created => hub.Resume(watcher, created), ending).ConfigureAwait(false);
                 // Most likely the token has expired. After this status, clients log in and create their watches again.
                 if (answer.Canceled)
@@ -90,10 +90,10 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    private static async Task WriteAsync(Outbox outbox, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, CancellationToken ending)
+    private static async Task WriteAsync(ResponseQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, CancellationToken ending)
     {
         var followsAnswer = false;
-        await foreach (var response in outbox.Responses.ReadAllAsync(ending).ConfigureAwait(false))
+        await foreach (var response in queue.Responses.ReadAllAsync(ending).ConfigureAwait(false))
         {
             // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
             var isAnswer = response is not EventsResponse;
@@ -101,7 +101,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
                 await call.BeginFrameAsync(ending).ConfigureAwait(false);
             followsAnswer = isAnswer;
             await responses.WriteAsync(response, CancellationToken.None).ConfigureAwait(false);
-            outbox.OnSent(response);
+            queue.OnSent(response);
         }
     }
 }

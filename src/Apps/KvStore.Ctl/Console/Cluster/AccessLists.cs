@@ -37,14 +37,14 @@ internal sealed class AccessLists(KvClient client)
     }
 
     /// <summary>The keys that the user's roles allow to read. Empty if the user's name is unknown.</summary>
-    public async Task<List<KeyInterval>> ReadableAsync(CancellationToken cancellation)
+    public async Task<List<ScanRange>> ReadableAsync(CancellationToken cancellation)
     {
         var permissions = new List<Permission>();
         foreach (var role in OwnName is null ? [] : await RolesOfAsync(OwnName, cancellation).ConfigureAwait(false))
             permissions.AddRange(await PermissionsOfAsync(role, cancellation).ConfigureAwait(false));
-        return KeyInterval.Union(from permission in permissions
+        return ScanRange.Union(from permission in permissions
                                  where permission.PermType != Permission.Types.Type.Write
-                                 select KeyInterval.Of(permission.Key, permission.RangeEnd));
+                                 select ScanRange.Of(permission.Key, permission.RangeEnd));
     }
 
     private static string? CommonName(string? file)

@@ -36,7 +36,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         }
     }
 
-    public async Task<IReadOnlyList<MemberState>> MembersAsync(CancellationToken cancellation)
+    public async Task<IReadOnlyList<SurveyedMember>> MembersAsync(CancellationToken cancellation)
     {
         await _sampled.Task.WaitAsync(cancellation).ConfigureAwait(false);
         return _samples[^1].Members;
@@ -58,7 +58,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     /// Listing alarms adds an entry to etcd's log. A status names the alarms among its errors, so they are listed only when those change. Returns the
     /// error of the call, or null.
     /// </summary>
-    private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<MemberState> members, CancellationToken stopping)
+    private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
     {
         var errors = members.SelectMany(static state => (state.Status?.Errors ?? []).Select(error => $"{state.Member.ID} {error}")).ToHashSet();
         if (errors.SetEquals(_errorsOfAlarms) || !members.Any(static state => state.Status is { Leader: not 0 }))

@@ -5,7 +5,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>The cluster at one moment, and how the page gets it.</summary>
-internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnlyList<MemberState> Members, IReadOnlyList<AlarmMember> Alarms, string? Error)
+internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnlyList<SurveyedMember> Members, IReadOnlyList<AlarmMember> Alarms, string? Error)
 {
     public bool IsLeaderless => Statuses.Any() && Leader is null;
 
@@ -36,7 +36,7 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
     /// <summary>The committed entries that a member has not applied.</summary>
     private ulong Behind(StatusResponse status) => Math.Max(Statuses.Max(static other => other.RaftIndex), status.RaftAppliedIndex) - status.RaftAppliedIndex;
 
-    private JsonObject Describe(MemberState state) => new()
+    private JsonObject Describe(SurveyedMember state) => new()
     {
         ["id"] = PageJson.Id(state.Member.ID),
         ["name"] = state.Member.Name,

@@ -18,7 +18,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     /// <summary>Why the list of members could not be read in the last round, which then used the list before.</summary>
     public string? ListError { get; private set; }
 
-    public async Task<IReadOnlyList<MemberState>> AskAsync(CancellationToken cancellation)
+    public async Task<IReadOnlyList<SurveyedMember>> AskAsync(CancellationToken cancellation)
     {
         var listing = ListAsync(cancellation);
         var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation))).ConfigureAwait(false);
@@ -60,7 +60,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     private Task<StatusReply> AskAsync(string endpoint, CancellationToken cancellation) =>
         _probes.GetOrAdd(endpoint, url => new StatusProbe(url, client.Options)).AskAsync(cancellation);
 
-    private MemberState StateOf(Member member, StatusReply[] replies)
+    private SurveyedMember StateOf(Member member, StatusReply[] replies)
     {
         if (replies.FirstOrDefault(reply => reply.Status?.Header.MemberId == member.ID) is { } own)
             return new(member, own.Endpoint, own.Status, Error: null, IsDenied: false);
@@ -85,4 +85,4 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
 }
 
 /// <summary>A member with its status, or with the reason why there is none.</summary>
-internal sealed record MemberState(Member Member, string? Endpoint, StatusResponse? Status, string? Error, bool IsDenied);
+internal sealed record SurveyedMember(Member Member, string? Endpoint, StatusResponse? Status, string? Error, bool IsDenied);

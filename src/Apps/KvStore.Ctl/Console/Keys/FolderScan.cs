@@ -13,7 +13,7 @@ namespace KvStore.Ctl;
 /// etcd visits every key of a range to count it, whatever the limit. Asking for "the rest of the folder" after each of a hundred subfolders would visit
 /// a million keys a hundred times. So the scan first asks for short ranges in which the next name probably is. A wrong guess costs a call, never a key.
 /// </remarks>
-internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString delimiter, IReadOnlyList<KeyInterval> readable, TimeProvider time)
+internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString delimiter, IReadOnlyList<ScanRange> readable, TimeProvider time)
 {
     /// <summary>About three screens.</summary>
     public const int ChildrenMax = 100;
@@ -48,11 +48,11 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
     {
         var started = time.GetTimestamp();
         ByteString? cursor = from;
-        while (cursor is not null && new KeyInterval(cursor, null).Within(readable).FirstOrDefault() is { } rest)
+        while (cursor is not null && new ScanRange(cursor, null).Within(readable).FirstOrDefault() is { } rest)
         {
             if (IsFull || (_children.Count > 0 && time.GetElapsedTime(started) > PageTime))
                 return new(_children, cursor);
-            var guess = GuessedEnds().FirstOrDefault(end => KeyInterval.Compare(rest.First, end) < 0 && KeyInterval.Compare(end, rest.End) < 0);
+            var guess = GuessedEnds().FirstOrDefault(end => ScanRange.Compare(rest.First, end) < 0 && ScanRange.Compare(end, rest.End) < 0);
             cursor = await StepAsync(guess is null ? rest : rest with { End = guess }, cancellation).ConfigureAwait(false);
         }
 
@@ -77,7 +77,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
         ByteString.CopyFrom([.. path.Span[..position], (byte)Math.Min(path[position] + by, byte.MaxValue)]);
 
     /// <summary>Adds the children of one batch. Returns where to continue, or null at the end of all keys.</summary>
-    private async Task<ByteString?> StepAsync(KeyInterval window, CancellationToken cancellation)
+    private async Task<ByteString?> StepAsync(ScanRange window, CancellationToken cancellation)
     {
         var batch = await ReadBatchAsync(window, cancellation).ConfigureAwait(false);
         _isLarge |= batch.Count >= GuessFromKeys;
@@ -88,7 +88,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
             if (IsFull)
                 return child.Path;
             _pathBytes += child.Path.Length;
-            if (child.Keys is not null && KeyInterval.Prefix(child.Path) is var folder && KeyInterval.Compare(folder.End, seenUntil) > 0)
+            if (child.Keys is not null && ScanRange.Prefix(child.Path) is var folder && ScanRange.Compare(folder.End, seenUntil) > 0)
             {
                 var keys = await CountAsync(folder, cancellation).ConfigureAwait(false);
                 _children.Add(child with { Keys = keys });
@@ -104,7 +104,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
         return seenUntil;
     }
 
-    private async Task<RangeResponse> ReadBatchAsync(KeyInterval window, CancellationToken cancellation)
+    private async Task<RangeResponse> ReadBatchAsync(ScanRange window, CancellationToken cancellation)
     {
         try
         {
@@ -123,7 +123,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
         return found < 0 ? new(key, Keys: null) : new(ByteString.CopyFrom(key.Span[..(prefix.Length + found + delimiter.Length)]), Keys: 0);
     }
 
-    private async Task<long> CountAsync(KeyInterval folder, CancellationToken cancellation)
+    private async Task<long> CountAsync(ScanRange folder, CancellationToken cancellation)
     {
         var keys = 0L;
         foreach (var part in folder.Within(readable))

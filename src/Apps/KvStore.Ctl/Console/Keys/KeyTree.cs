@@ -9,7 +9,7 @@ internal sealed class KeyTree(KeyReader read, AccessLists access, TimeProvider t
     public async Task<JsonObject> ListAsync(ConsoleRequest request, CancellationToken cancellation)
     {
         var prefix = request.Bytes("prefix");
-        var folder = KeyInterval.Prefix(prefix);
+        var folder = ScanRange.Prefix(prefix);
         try
         {
             return await ListPartsAsync([folder], isRestricted: false).ConfigureAwait(false);
@@ -22,7 +22,7 @@ internal sealed class KeyTree(KeyReader read, AccessLists access, TimeProvider t
             return await ListPartsAsync(parts, isRestricted: true).ConfigureAwait(false);
         }
 
-        async Task<JsonObject> ListPartsAsync(List<KeyInterval> readable, bool isRestricted)
+        async Task<JsonObject> ListPartsAsync(List<ScanRange> readable, bool isRestricted)
         {
             var page = await new FolderScan(read, prefix, request.Bytes("delimiter"), readable, time).ReadAsync(request.Bytes("from"), cancellation).ConfigureAwait(false);
             return new()

@@ -8,7 +8,7 @@ namespace KvStore.Api;
 /// Reads the JSON objects of a request body one after another: one for a unary call, any number for a stream. It finds only the end of each
 /// object; <see cref="JsonRequest"/> checks the content. As in etcd, text after the last object that is read is ignored.
 /// </summary>
-internal sealed class JsonValues(PipeReader body, int bytesMax)
+internal sealed class JsonObjectReader(PipeReader body, int bytesMax)
 {
     private const string Truncated = "unexpected EOF";
 

@@ -5,15 +5,15 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>The keys from <paramref name="First"/> to before <paramref name="End"/>. A null end means no end.</summary>
-internal sealed record KeyInterval(ByteString First, ByteString? End)
+internal sealed record ScanRange(ByteString First, ByteString? End)
 {
     public bool IsEmpty => Compare(First, End) >= 0;
 
     /// <summary>Reads a range in the form of etcd's API.</summary>
-    public static KeyInterval Of(ByteString key, ByteString end) =>
+    public static ScanRange Of(ByteString key, ByteString end) =>
         new(key.IsEmpty ? KeyRanges.FromKey : key, end.IsEmpty ? KeyRanges.Behind(key) : end.Equals(KeyRanges.FromKey) ? null : end);
 
-    public static KeyInterval Prefix(ByteString prefix) => Of(prefix, KeyRanges.PrefixEnd(prefix.Span));
+    public static ScanRange Prefix(ByteString prefix) => Of(prefix, KeyRanges.PrefixEnd(prefix.Span));
 
     /// <summary>Null comes after all keys.</summary>
     public static int Compare(ByteString? left, ByteString? right) => (left, right) switch
@@ -25,9 +25,9 @@ internal sealed record KeyInterval(ByteString First, ByteString? End)
     };
 
     /// <summary>Sorts intervals and joins those that overlap.</summary>
-    public static List<KeyInterval> Union(IEnumerable<KeyInterval> intervals)
+    public static List<ScanRange> Union(IEnumerable<ScanRange> intervals)
     {
-        var joined = new List<KeyInterval>();
+        var joined = new List<ScanRange>();
         foreach (var next in intervals.Where(static interval => !interval.IsEmpty).OrderBy(static interval => interval.First, Comparer<ByteString>.Create(Compare)))
         {
             if (joined is not [.., var last] || Compare(next.First, last.End) >= 0)
@@ -40,8 +40,8 @@ internal sealed record KeyInterval(ByteString First, ByteString? End)
     }
 
     /// <summary>The parts of this interval that are inside the other intervals.</summary>
-    public IEnumerable<KeyInterval> Within(IEnumerable<KeyInterval> others) => others
-        .Select(other => new KeyInterval(Compare(First, other.First) > 0 ? First : other.First, Compare(End, other.End) < 0 ? End : other.End))
+    public IEnumerable<ScanRange> Within(IEnumerable<ScanRange> others) => others
+        .Select(other => new ScanRange(Compare(First, other.First) > 0 ? First : other.First, Compare(End, other.End) < 0 ? End : other.End))
         .Where(static part => !part.IsEmpty);
 
     public RangeRequest KeysRequest(int limit) => new() { Key = First, RangeEnd = End ?? KeyRanges.FromKey, KeysOnly = true, Limit = limit };

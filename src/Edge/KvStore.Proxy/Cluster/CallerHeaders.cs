@@ -5,17 +5,17 @@ using KvStore.Protocol;
 namespace KvStore.Proxy;
 
 /// <summary>The headers that decide how a member answers. Members cannot tell equal callers apart. The default is the proxy itself.</summary>
-internal readonly record struct Caller(string? Token, bool RequiresLeader)
+internal readonly record struct CallerHeaders(string? Token, bool RequiresLeader)
 {
     private const string TokenHeader = "token";
     private const string LeaderHeader = "hasleader";
 
-    public static Caller Of(GrpcCall call)
+    public static CallerHeaders Of(GrpcCall call)
     {
         var token = call.Header(TokenHeader) ?? call.Header("authorization");
         return token.AsSpan().ContainsAnyExceptInRange(' ', '~')
             ? throw EtcdErrors.InvalidAuthToken.ToException()
-            : new Caller(token, call.Header(LeaderHeader) == "true");
+            : new CallerHeaders(token, call.Header(LeaderHeader) == "true");
     }
 
     public Metadata ToHeaders()

@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>One watch of a client. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
-internal sealed class Watcher(long id, WatchClient client, Topic topic)
+internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
 {
     public long Id => id;
 
@@ -30,7 +30,7 @@ internal sealed class Watcher(long id, WatchClient client, Topic topic)
 /// <param name="RequiresLeader">Whether the member ends the watch when it has no leader.</param>
 internal readonly record struct Topic(ByteString Request, bool RequiresLeader)
 {
-    public static Topic Of(WatchCreateRequest request, Caller caller) =>
+    public static Topic Of(WatchCreateRequest request, CallerHeaders caller) =>
         new(new WatchCreateRequest(request) { WatchId = 0, StartRevision = 0 }.ToByteString(), caller.RequiresLeader);
 
     public WatchRequest From(long revision)
@@ -52,7 +52,7 @@ internal sealed class Feed(Topic topic, long createdRevision)
     /// <summary>The feed will still bring every event from this revision on.</summary>
     public required long Next { get; set; }
 
-    public HashSet<Watcher> Watchers { get; } = [];
+    public HashSet<ProxyWatcher> Watchers { get; } = [];
 
     public Signal ProgressWanted { get; } = new();
 
