@@ -62,6 +62,7 @@ public sealed class SavedConfigFileTests : IDisposable
         ["a key twice with one value"] = static text => Utf8(text + "name: m1\n"),
         ["a key twice: the last counts"] = static text => Utf8("name: other\n" + text),
         ["a key twice, first without a value"] = static text => Utf8("data-dir:\n" + text),
+        ["another key again, without its value"] = static text => Utf8(text + "log-format: json\nlog-format:\n"),
         ["a block from elsewhere"] = static text => Utf8(text.Replace("peer-transport-security:", "client-transport-security: &names", StringComparison.Ordinal) + "peer-transport-security:\n  <<: *names\n"),
         ["JSON"] = static text => Utf8(string.Join(",\n", text.Split('\n')[1..11].Select(static line => line.Split(": ") is [var key, var value] ? $"\"{key}\": \"{value}\"" : line)
             .Prepend("{\"peer-transport-security\": {\"allowed-cn\": [\"a\", \"b\"]}")) + "}"),
@@ -167,6 +168,17 @@ public sealed class SavedConfigFileTests : IDisposable
         var path = _folder.Combine("etcd.yml");
         File.WriteAllText(path, "data-dir: data\n" + line);
         ConfigFile.Read(path).Warnings.Should().ContainSingle().Which.Should().EndWith(warning);
+    }
+
+    [Fact]
+    public void DataDirectory_AgainWithoutAValue_StaysTheDefaultForAMemberThatRunsSo()
+    {
+        var path = _folder.Combine("etcd.yml");
+        File.WriteAllText(path, $"name: {_folder.Combine("m1")}\ndata-dir: other\ndata-dir:\n");
+        Directory.CreateDirectory(_folder.Combine("m1.etcd/member"));
+        var content = ConfigFile.Read(path);
+        content.Values.Should().NotContainKey("data-dir");
+        content.Warnings.Should().Equal("the configuration file's key data-dir is in lines 2 and 3; using the last one");
     }
 
     /// <summary>Packages install such files, and etcd starts with them.</summary>

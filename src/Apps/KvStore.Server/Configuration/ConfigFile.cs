@@ -21,6 +21,9 @@ internal sealed class ConfigFile
     /// <summary>The error for an ignored key that seems to name the data directory. It counts only if no known key does.</summary>
     private ConfigurationException? _lostDirectory;
 
+    /// <summary>The error for a place of the data that a later, empty key takes back. It does not count for a member that already runs so.</summary>
+    private ConfigurationException? _emptied;
+
     private ConfigFile(string path) => _path = path;
 
     /// <exception cref="ConfigurationException">The file cannot be read, or its meaning is not clear.</exception>
@@ -33,8 +36,13 @@ internal sealed class ConfigFile
             file._warnings.Add($"the configuration file {path} is empty; using the defaults");
         if (file._lostDirectory is { } lost && !file._values.ContainsKey(ServerOptions.DataDirFlag.Name))
             throw lost;
+        if (file._emptied is { } emptied && !FormerDataDirectory.HasData(file.DataDirectory()))
+            throw emptied;
         return new ConfigFileContent(file._values, file._lines, file._warnings);
     }
+
+    private string DataDirectory() =>
+        _values.GetValueOrDefault(ServerOptions.DataDirFlag.Name) ?? _values.GetValueOrDefault(ServerOptions.NameFlag.Name, ServerOptions.NameFlag.Default) + ".etcd";
 
     /// <summary>Null when the file sets nothing.</summary>
     private ConfigNode? Load()
@@ -87,8 +95,8 @@ internal sealed class ConfigFile
         if (earlier.Key.Text != entry.Key.Text)
             throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"));
         // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default back.
-        if (IsEmpty(entry.Value) && !IsEmpty(earlier.Value))
-            throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"));
+        if (key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name" && IsEmpty(entry.Value) && !IsEmpty(earlier.Value))
+            _emptied ??= Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"));
         // etcd would drop the whole first block, and with it perhaps the check of certificates.
         if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && earlier.Value.Entries?.Any(first => entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true) == true)
             throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, with other keys; join the two blocks"));

@@ -27,7 +27,8 @@ internal static partial class FormerDataDirectory
         }
     }
 
-    private static bool HasData(string directory) => Directory.Exists(Path.Combine(directory, "member"));
+    /// <summary>Whether a member was started in this directory.</summary>
+    public static bool HasData(string directory) => Directory.Exists(Path.Combine(directory, "member"));
 
     private static string? ValueOf(string text, string key) =>
         Setting().Matches(text).LastOrDefault(match => match.Groups["key"].Value == key)?.Groups["value"].Value;
