@@ -53,7 +53,7 @@ public sealed class TopReportTests
 
         var row = JsonNode.Parse(TopJson.Of(report))!["prefixes"]![0]!;
         $"{row["name"]} {row["watchers"]} {row["new_watchers"]} {row["new_watchers_per_second"]}".Should().Be("/loop/ 1 300 30");
-        string.Join('\n', TopText.Lines(report, width: 80)).Should().MatchRegex(@"\nUSER .* WATCHERS  NEW/s  ERRORS/s\n/loop/ .* 1 +30 +0\n");
+        string.Join('\n', TopText.Lines(report)).Should().MatchRegex(@"\nUSER .* WATCHERS  ERRORS/s .* OUT/s  NEW-WATCHERS/s\n/loop/ .* 1 +0 .* 30\n");
     }
 
     [Fact]

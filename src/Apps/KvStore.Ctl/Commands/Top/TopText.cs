@@ -13,7 +13,7 @@ internal static class TopText
     public static List<string> Lines(TopReport report, int width = int.MaxValue, int height = int.MaxValue)
     {
         List<string> lines = [Title(report), .. Notes(report)];
-        string[] traffic = ["WRITES/s", "READS/s", "WATCHERS", "NEW/s", "ERRORS/s", "IN/s", "OUT/s"];
+        string[] traffic = ["WRITES/s", "READS/s", "WATCHERS", "ERRORS/s", "IN/s", "OUT/s", "NEW-WATCHERS/s"];
         List<List<string[]>> tables =
         [
             [["PREFIX", "KEYS", "BYTES", "GROWTH/s", .. traffic], PrefixCells("(all)", report.Total), .. report.Prefixes.Select(static line => PrefixCells(Escaped(line.Name), line))],
@@ -61,8 +61,8 @@ internal static class TopText
 
     private static string[] TrafficCells(TopLine line) =>
     [
-        Number(line.Writes.PerSecond), Number(line.Reads.PerSecond), Number(line.Watchers), Number(line.NewWatchers.PerSecond),
-        Number(line.Errors.PerSecond), Bytes(line.WrittenBytes.PerSecond), Bytes(line.ReadBytes.PerSecond),
+        Number(line.Writes.PerSecond), Number(line.Reads.PerSecond), Number(line.Watchers), Number(line.Errors.PerSecond),
+        Bytes(line.WrittenBytes.PerSecond), Bytes(line.ReadBytes.PerSecond), Number(line.NewWatchers.PerSecond),
     ];
 
     private static string[] CallCells(TopCall slow) =>
