@@ -67,8 +67,6 @@ spec:
             - {name: ETCD_PEER_KEY_FILE, value: /certs/server/tls.key}
             - {name: ETCD_PEER_CLIENT_CERT_AUTH, value: "true"}
             - {name: ETCD_PEER_TRUSTED_CA_FILE, value: /certs/server/ca.crt}
-            # Keeps clients of the same CA off the peer port: only members' certificates have this name.
-            - {name: ETCD_PEER_CERT_ALLOWED_HOSTNAME, value: localhost}
             # The container's memory limit, in bytes.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}

@@ -6,7 +6,7 @@ namespace KvStore.Server.Tests;
 /// <summary>In deploy/, members and applications have the same CA. An application must still not act as a member.</summary>
 public sealed partial class PeerPortTests
 {
-    private static readonly string[] FilesOfSettings = ["systemd/kvstore.env", "kubernetes/statefulset.yaml", "compose/compose.yaml", "certs/local-cluster.sh"];
+    private static readonly string[] FilesOfSettings = ["systemd/kvstore.env", "kubernetes/settings.yaml", "compose/compose.yaml", "certs/local-cluster.sh"];
 
     [Fact]
     public async Task ShippedSettings_RefuseAClientsCertificate_AndMembersConnect()
@@ -32,6 +32,6 @@ public sealed partial class PeerPortTests
         return ChildProcess.RunAsync("curl", ["-sS", "--noproxy", "*", "--cacert", tls.CaFile!, "--cert", tls.CertificateFile!, "--key", tls.KeyFile!, url]);
     }
 
-    [GeneratedRegex(@"(?:ETCD_PEER_CERT_ALLOWED_HOSTNAME(?:=|: |, value: )|--peer-cert-allowed-hostname )([\w.-]+)")]
+    [GeneratedRegex(@"(?:ETCD_PEER_CERT_ALLOWED_HOSTNAME(?:=|: )|--peer-cert-allowed-hostname )([\w.-]+)")]
     private static partial Regex AllowedName();
 }

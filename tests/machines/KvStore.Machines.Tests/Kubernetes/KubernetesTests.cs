@@ -35,7 +35,7 @@ public sealed class KubernetesTests : IAsyncLifetime
     {
         await BlockAsync("start");
         await ShouldServeAsync(members: 3, "hello");
-        (await ShellAsync("kubectl get configmap kvstore-members -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}'")).Should().Be("existing");
+        (await ShellAsync("kubectl get configmap kvstore-members -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}'")).Should().Be("existing\n");
         (await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted 2>&1")).Should().NotContain("Warning");
         await RefusedAsync("rejoin kvstore-1", "is healthy");
         await RefusedAsync("rejoin kvstore-3", "is not a member");
