@@ -117,7 +117,8 @@ public sealed class TopCommandTests(OneMember member)
         terminal.Output.Should().NotContain("OUT/s");
         await ChildProcess.RunAsync("sh", ["-c", $"stty -F $(cat {folder.Combine("tty")}) cols 150"]);
         await UntilShownAsync("OUT/s");
-        await TypeAsync("s+");
+        // F2, Shift+F2 and the keypad's 1 end with a Q or q.
+        await TypeAsync("\eOQ\e[1;2Q\eOq" + "s+");
         await UntilShownAsync("sort (writes)   + -: depth (2)");
         await TypeAsync(key);
         await terminal.WaitForExitAsync(TimeSpan.FromMinutes(1));

@@ -98,8 +98,18 @@ internal sealed class FullScreen : IDisposable
     {
         try
         {
+            // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key: F2 ends with Q.
+            var (previous, isInSequence) = (0, false);
             while ((OperatingSystem.IsLinux() ? input.Read() : Console.ReadKey(intercept: true).KeyChar) is >= 0 and var key)
-                _keys.Writer.TryWrite((char)key);
+            {
+                if (isInSequence)
+                    isInSequence = key is >= ' ' and < '@';
+                else if (previous == '\e' && key is '[' or 'O')
+                    isInSequence = true;
+                else
+                    _keys.Writer.TryWrite((char)key);
+                previous = key;
+            }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException or IOException)
         {
