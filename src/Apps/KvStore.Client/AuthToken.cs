@@ -8,8 +8,13 @@ namespace KvStore.Client;
 /// The authentication token of all calls. The client logs in before its first call, and again when the server refuses the token. If many calls are refused at
 /// once, one of them logs in and the others wait for it. Thread-safe.
 /// </summary>
-internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options) : IDisposable
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
+#pragma warning restore CA1001
 {
+    /// <summary>The error of a call without a token and without a client certificate.</summary>
+    public const string NoUser = "etcdserver: user name is empty";
+
     private const string NotEnabled = "etcdserver: authentication is not enabled";
 
     /// <summary>Users or roles changed after the call was checked. Clients with a certificate get this error too, although they have no token.</summary>
@@ -23,7 +28,7 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options) : 
     [
         "etcdserver: invalid auth token",
         OldRevision,
-        "etcdserver: user name is empty",
+        NoUser,
     ];
 
     /// <summary>
@@ -63,8 +68,6 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options) : 
         var state = Volatile.Read(ref _state);
         return !HasCredentials || (state.IsFetched && state.Token != refused) ? Task.FromResult(state.Token) : FetchAsync(state, cancellationToken);
     }
-
-    public void Dispose() => _fetching.Dispose();
 
     private static bool Contains(string[] texts, string refusal) => Array.Exists(texts, text => refusal.Contains(text, StringComparison.Ordinal));
 

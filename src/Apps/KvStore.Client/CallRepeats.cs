@@ -37,7 +37,12 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     public async Task PauseOrThrowAsync(string path, GrpcException failure, string? token, CancellationToken cancellationToken)
     {
         if (failure.Code == StatusCode.Canceled && cancellationToken.IsCancellationRequested)
-            throw new OperationCanceledException(CanceledText(failure), failure, cancellationToken);
+        {
+            // An attempt without an endpoint was still waiting for a connection.
+            var canceled = Canceled(failure, neverSent: !_wasSent && failure.Endpoint is null);
+            throw new OperationCanceledException(canceled.Message, canceled, cancellationToken);
+        }
+
         var pause = PauseAfter(failure, token) ?? throw sender.Reachability.Explained(failure, _last);
         _last = failure;
         _wasSent |= !failure.NeverSent;
@@ -46,7 +51,11 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         var isLast = left <= pause;
         await Task.Delay(isLast ? left!.Value : pause, sender.Options.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (cancellationToken.IsCancellationRequested)
-            throw new TaskCanceledException(CanceledText(failure), failure, cancellationToken);
+        {
+            var canceled = Canceled(failure, neverSent: !_wasSent);
+            throw new TaskCanceledException(canceled.Message, canceled, cancellationToken);
+        }
+
         if (isLast)
             throw failure is { Code: StatusCode.Unavailable, NeverSent: false } ? sender.Reachability.Explained(failure) : sender.Reachability.TimedOut(failure, !_wasSent);
     }
@@ -80,7 +89,13 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         return _isTokenRefused = true;
     }
 
-    private string CanceledText(GrpcException last) => $"{GrpcTexts.Canceled} ({sender.Reachability.Describe(last)})";
+    /// <summary>The state of the whole call when it was cancelled, for callers that cancel at their own time limit.</summary>
+    private GrpcException Canceled(GrpcException last, bool neverSent) => new(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: last)
+    {
+        NeverSent = neverSent,
+        Endpoint = last.Endpoint ?? _last?.Endpoint,
+        Detail = sender.Reachability.Describe(last),
+    };
 }
 
 /// <summary>Pauses that grow with each failure, by the factor of gRPC's connection back-off.</summary>

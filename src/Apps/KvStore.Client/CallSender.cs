@@ -17,13 +17,17 @@ internal sealed class CallSender : IDisposable
     private readonly GrpcChannel _channel;
     private readonly KvClientOptions _options;
     private readonly AuthToken _token;
+    private readonly CancellationTokenSource _disposal = new();
+    private int _isDisposed;
 
     public CallSender(KvClientOptions options)
     {
         _options = options;
         Telemetry = new Telemetry(options);
-        Reachability = new Reachability(options, Telemetry);
-        _channel = new GrpcChannel(options.Endpoints, new GrpcChannelOptions
+        Disposed = _disposal.Token;
+        EndpointName[] endpoints = [.. options.Endpoints.Select(EndpointName.Parse)];
+        Reachability = new Reachability(options, [.. endpoints.Select(static endpoint => endpoint.Text)], Telemetry);
+        _channel = new GrpcChannel(endpoints, new GrpcChannelOptions
         {
             Tls = options.Tls is { } tls ? tls with { OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable } : null,
             BacksOff = true,
@@ -39,6 +43,9 @@ internal sealed class CallSender : IDisposable
             UserAgent = "kvstore-client/0.1",
         });
         _token = new AuthToken(_channel, options);
+        // etcd's client uses TLS for host:port if it has TLS settings. Released programs with such options rely on clear text.
+        if (options.Tls is not null && !Array.Exists(endpoints, static endpoint => endpoint.IsTls))
+            Telemetry.Log.TlsUnused(string.Join(", ", Reachability.Endpoints));
     }
 
     public KvClientOptions Options => _options;
@@ -48,6 +55,9 @@ internal sealed class CallSender : IDisposable
     public Telemetry Telemetry { get; }
 
     public Reachability Reachability { get; }
+
+    /// <summary>Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked token.</summary>
+    public CancellationToken Disposed { get; }
 
     public Task<TResponse> ReadAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
@@ -67,13 +77,51 @@ internal sealed class CallSender : IDisposable
         CallAsync(path, request, parser, RepeatRule.IfUnavailable, _options.CallTimeout, cancellationToken);
 
     /// <summary>Sends a write that waits for other clients (a lock, an election). It has no time limit.</summary>
-    public Task<TResponse> WaitAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+    public async Task<TResponse> WaitAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
-        where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, RepeatRule.Never, timeout: null, cancellationToken);
+        where TResponse : IMessage<TResponse>
+    {
+        using var end = new WaitEnd(cancellationToken, Disposed);
+        try
+        {
+            return await CallAsync(path, request, parser, RepeatRule.Never, timeout: null, end.Token).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (end.Replace(ended) is { } replaced)
+        {
+            throw replaced;
+        }
+    }
+
+    /// <summary>Reads a stream, and ends it with <see cref="ObjectDisposedException"/> when the client is disposed.</summary>
+    public async IAsyncEnumerable<T> UntilDisposedAsync<T>(IAsyncEnumerable<T> stream, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        using var end = new WaitEnd(cancellationToken, Disposed);
+        var items = stream.GetAsyncEnumerator(end.Token);
+        await using var closing = items.ConfigureAwait(false);
+        while (true)
+        {
+            try
+            {
+                if (!await items.MoveNextAsync().ConfigureAwait(false))
+                    yield break;
+            }
+            catch (Exception ended) when (end.Replace(ended) is { } replaced)
+            {
+                throw replaced;
+            }
+
+            yield return items.Current;
+        }
+    }
 
     /// <summary>Sends a call with a stream of answers. Until the first answer, it is sent again by the rules of a write.</summary>
-    public async IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
+    public IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
+        string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse> =>
+        UntilDisposedAsync(AnswersAsync(path, request, parser, CancellationToken.None), cancellationToken);
+
+    private async IAsyncEnumerable<TResponse> AnswersAsync<TRequest, TResponse>(
         string path, TRequest request, MessageParser<TResponse> parser, [EnumeratorCancellation] CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
@@ -135,16 +183,29 @@ internal sealed class CallSender : IDisposable
     /// <param name="pauses">The number of pauses since the stream's last answer.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="KvConfigurationException">Opening it again cannot succeed.</exception>
-    public Task PauseAsync(int pauses, CancellationToken cancellationToken)
+    public async Task PauseAsync(int pauses, CancellationToken cancellationToken)
     {
         Reachability.ThrowIfMisconfigured(last: null);
-        return Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, cancellationToken);
+        using var end = new WaitEnd(cancellationToken, Disposed);
+        try
+        {
+            await Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, end.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException ended) when (end.Replace(ended) is { } replaced)
+        {
+            throw replaced;
+        }
     }
+
+    public void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(Disposed.IsCancellationRequested, typeof(KvClient));
 
     public void Dispose()
     {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return;
+        _disposal.Cancel();
+        _disposal.Dispose();
         _channel.Dispose();
-        _token.Dispose();
     }
 
     /// <summary>
@@ -198,7 +259,7 @@ internal sealed class CallSender : IDisposable
                 }
                 catch (GrpcException failure)
                 {
-                    observed?.EndAttempt(failure.Code);
+                    observed?.EndAttempt(failure);
                     repeats ??= new CallRepeats(this, repeat, timeout, started);
                     await repeats.PauseOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
                 }

@@ -81,6 +81,8 @@ public sealed class KvClient : IKvClient
 
     internal Telemetry Telemetry => _sender.Telemetry;
 
+    internal CallSender Sender => _sender;
+
     IKvCalls IKvClient.Kv => Kv;
 
     IWatchCalls IKvClient.Watch => Watch;
@@ -104,7 +106,10 @@ public sealed class KvClient : IKvClient
     public Task<Session> OpenSessionAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
         Session.OpenAsync(this, timeToLive, cancellationToken);
 
-    /// <summary>Closes the connections. Running calls and watches end with an error. Does nothing for a view.</summary>
+    /// <summary>
+    /// Closes the connections. New calls, watches, other streams and waits for locks or elections end with <see cref="ObjectDisposedException"/>. Open sessions
+    /// are lost. Other calls that were already sent still get their answer. Does nothing for a view.
+    /// </summary>
     public void Dispose()
     {
         if (!_isView)

@@ -11,7 +11,7 @@ public sealed record KvClientOptions
     /// <summary>Client URLs of members: `http://`, `https://`, `unix://` or only `host:port`. One available member is enough.</summary>
     public required IReadOnlyList<string> Endpoints { get; init; }
 
-    /// <summary>The TLS settings for https endpoints.</summary>
+    /// <summary>The TLS settings for `https://` and `unixs://` endpoints. Other endpoints, also `host:port`, use clear text.</summary>
     public TlsClientOptions? Tls { get; init; }
 
     /// <summary>The user name. With a password, the client logs in before its first call, and again when the server refuses its token.</summary>

@@ -51,7 +51,7 @@ public sealed class OutageTests
     {
         var endpoint = EndpointName.Parse("https://member.invalid");
         var options = new KvClientOptions { Endpoints = [endpoint.Text] };
-        var reachability = new Reachability(options, new Telemetry(options));
+        var reachability = new Reachability(options, options.Endpoints, new Telemetry(options));
         var refused = new ConnectionFailure(endpoint.Text, ConnectionCause.ServerCertificate, "expired");
         reachability.OnDialed(endpoint, refused);
         Invoking(() => reachability.ThrowIfMisconfigured(last: null)).Should().Throw<KvConfigurationException>();

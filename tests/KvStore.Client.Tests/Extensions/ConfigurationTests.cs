@@ -34,6 +34,27 @@ public sealed class ConfigurationTests(Members members)
         root["Name"].Should().BeNull();
     }
 
+    [Fact]
+    public async Task Keys_WithOnePath_GiveTheSettingsOfAFreshLoad()
+    {
+        using var scratch = new Scratch(members, Members.Ours);
+        var kv = scratch.Client.Kv;
+        await kv.PutAsync("app/Greeting", "hi");
+        ConfigurationRoot Load() => (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(scratch.Whole.Options, scratch.Prefix + "app/").Build();
+        using var root = Load();
+        using var reloads = new Reloads(root);
+        (string Key, string? Value)[] changes = [("greeting", "low"), ("GREETING", "up"), ("greeting", null), ("Greeting/", "slash"), ("Greeting/", null), ("GREETING", null)];
+        foreach (var (key, value) in changes)
+        {
+            await (value is null ? (Task)kv.DeleteAsync("app/" + key) : kv.PutAsync("app/" + key, value));
+            await reloads.NextAsync();
+            using var fresh = Load();
+            root.AsEnumerable().Should().Equal(fresh.AsEnumerable());
+        }
+
+        root["Greeting"].Should().Be("hi");
+    }
+
     /// <summary>Method: the source is optional, its server starts afterwards, and later loses what the watch needs next to a compaction.</summary>
     [Fact]
     public async Task OptionalSource_OfAServerThatStartsLater_IsLoadedThen_AndSurvivesACompaction()

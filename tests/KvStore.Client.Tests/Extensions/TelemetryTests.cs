@@ -93,12 +93,40 @@ public sealed class TelemetryTests : IDisposable
         _measured.Should().Contain(["kvstore.client.watch.interruptions", "kvstore.client.session.losses"]);
     }
 
-    private ServiceProvider Services(ScriptedMember member)
+    /// <summary>Method: a watch that nobody reads keeps the broken connection from being closed, so the endpoint looks connected.</summary>
+    [Fact]
+    public async Task Attempt_ThatWasNeverSent_IsNotMeasured()
+    {
+        await using var server = await TestServer.KvStoreTestServer.StartAsync();
+        await using var services = Services(new KvClientOptions { Endpoints = [server.Endpoint] });
+        var client = services.GetRequiredService<IKvClient>();
+        await using var watch = await client.Watch.StartAsync("key");
+        await server.StopAsync();
+        using var stop = new CancellationTokenSource();
+        var first = client.Kv.GetAsync("key", cancellationToken: stop.Token);
+        await _log.UntilAsync("Cannot connect");
+        await stop.CancelAsync();
+        await Awaiting(() => first).Should().ThrowAsync<OperationCanceledException>();
+        _measured.Clear();
+
+        var failures = _log.Lines.Count(static line => line.Contains("Trying", StringComparison.Ordinal));
+        var second = client.Kv.GetAsync("key");
+        await Until.TrueAsync(() => Task.FromResult(_log.Lines.Count(static line => line.Contains("Trying", StringComparison.Ordinal)) > failures));
+
+        _measured.Should().NotContainMatch("rpc.client.call.duration*");
+        await server.RestartAsync();
+        await second;
+    }
+
+    private ServiceProvider Services(ScriptedMember member) =>
+        Services(new KvClientOptions { Endpoints = [member.Endpoint], ConnectTimeout = Limits.Patience, Time = new Testing.MovedTime() });
+
+    private ServiceProvider Services(KvClientOptions options)
     {
         var services = new ServiceCollection()
             .AddLogging(logging => logging.AddProvider(_log).AddFilter(KvClient.TelemetryName, LogLevel.Debug))
             .AddMetrics()
-            .AddKvClient(new KvClientOptions { Endpoints = [member.Endpoint], ConnectTimeout = Limits.Patience, Time = new Testing.MovedTime() })
+            .AddKvClient(options)
             .BuildServiceProvider();
         var factory = services.GetRequiredService<IMeterFactory>();
         _meters.InstrumentPublished = (instrument, listener) =>

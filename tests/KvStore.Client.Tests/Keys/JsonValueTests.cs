@@ -31,8 +31,23 @@ public sealed partial class JsonValueTests(Members members)
             .WithMessage("the value of key \"user\" is not valid JSON for User: *");
     }
 
+    [Fact]
+    public async Task AbstractType_WithoutItsDiscriminator_NamesKeyAndType()
+    {
+        using var scratch = new Scratch(members, Members.Ours);
+        await scratch.Client.Kv.PutAsync("shape", "{}");
+        await Awaiting(() => scratch.Client.Kv.GetJsonAsync("shape", Json.Default.Shape)).Should().ThrowExactlyAsync<KvValueException>()
+            .WithMessage("the value of key \"shape\" is not valid JSON for Shape: *");
+    }
+
+    [JsonDerivedType(typeof(Circle), "circle")]
+    internal abstract record Shape;
+
+    internal sealed record Circle : Shape;
+
     internal sealed record User(string Name, int Age);
 
+    [JsonSerializable(typeof(Shape))]
     [JsonSerializable(typeof(User))]
     internal sealed partial class Json : JsonSerializerContext;
 }

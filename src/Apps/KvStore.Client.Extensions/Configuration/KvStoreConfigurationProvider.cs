@@ -19,7 +19,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
 
-    // Guards the changes of Data, LastFailure and the follower, which is the task that watches the keys. A cancelled follower changes nothing.
+    // Several keys may have one path, such as Name and name. The last in the order of their bytes wins, so all of them are kept.
+    private readonly SortedDictionary<KvBytes, (string Path, string Value)> _keys = new(Comparer<KvBytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span)));
+
+    // Guards the changes of the keys, Data, LastFailure and the follower, which is the task that watches the keys. A cancelled follower changes nothing.
     private readonly Lock _gate = new();
     private CancellationTokenSource? _followerStop;
     private Task _follower = Task.CompletedTask;
@@ -134,9 +137,12 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
         catch (OperationCanceledException late) when (limit.IsCancellationRequested)
         {
+            var call = late.InnerException as GrpcException;
             throw new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, $"the configuration was not read within {_options.LoadTimeout}"), inner: late)
             {
-                Detail = $"prefix \"{_options.Prefix}\": {late.Message}",
+                NeverSent = call is { NeverSent: true },
+                Endpoint = call?.Endpoint,
+                Detail = $"prefix \"{_options.Prefix}\": {call?.Detail ?? "no answer"}",
             };
         }
     }
@@ -147,10 +153,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// <summary>Replaces the configuration by these keys, and returns their revision.</summary>
     private Revision Replace(RangeResult held)
     {
-        var data = Empty();
+        _keys.Clear();
         foreach (var entry in held.Entries)
-            data[PathOf(entry.Key)] = entry.Value.ToString();
-        Data = data;
+            Keep(entry);
+        Data = Settings();
         LastFailure = null;
         return held.Revision;
     }
@@ -213,12 +219,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             lock (_gate)
             {
                 stop.ThrowIfCancellationRequested();
-                var data = Empty();
-                foreach (var (path, value) in Data)
-                    data[path] = value;
                 foreach (var change in batch.Events)
-                    Apply(data, change);
-                Data = data;
+                    Apply(change);
+                Data = Settings();
             }
 
             Publish();
@@ -239,13 +242,15 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
     }
 
-    private void Apply(Dictionary<string, string?> data, WatchEvent change)
+    private void Apply(WatchEvent change)
     {
         if (change.Kind == WatchEventKind.Put)
-            data[PathOf(change.Key)] = change.Entry.Value.ToString();
+            Keep(change.Entry);
         else
-            data.Remove(PathOf(change.Key));
+            _keys.Remove(change.Key);
     }
+
+    private void Keep(KvEntry entry) => _keys[entry.Key] = (PathOf(entry.Key), entry.Value.ToString());
 
     private async Task<bool> MayGoOnAsync(Exception failed, CancellationToken stop)
     {
@@ -272,5 +277,11 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private string PathOf(KvBytes key) => key.ToString()[_options.Prefix.Length..].Trim('/').Replace('/', ':');
 
     // Readers may still use the old dictionary, so it is replaced and never changed.
-    private static Dictionary<string, string?> Empty() => new(StringComparer.OrdinalIgnoreCase);
+    private Dictionary<string, string?> Settings()
+    {
+        var data = new Dictionary<string, string?>(_keys.Count, StringComparer.OrdinalIgnoreCase);
+        foreach (var (path, value) in _keys.Values)
+            data[path] = value;
+        return data;
+    }
 }

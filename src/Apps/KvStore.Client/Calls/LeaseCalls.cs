@@ -14,6 +14,9 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <summary>etcd's error text for a lease that does not exist. A keep-alive answers with a TTL of zero instead.</summary>
     public const string NotFound = "etcdserver: requested lease not found";
 
+    /// <summary>The longest lease that etcd grants, about 285 years.</summary>
+    private const long TtlSecondsMax = 9_000_000_000;
+
     private const string Service = "/etcdserverpb.Lease/";
     private readonly CallSender _sender;
     private readonly KeyPrefix _prefix;
@@ -95,6 +98,12 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <inheritdoc />
     public async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
+        await foreach (var renewal in _sender.UntilDisposedAsync(RenewalsAsync(id, CancellationToken.None), cancellationToken).ConfigureAwait(false))
+            yield return renewal;
+    }
+
+    private async IAsyncEnumerable<LeaseKeepAliveResponse> RenewalsAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
         var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
         var (refusals, pauses) = (0, 0);
         for (var isRefused = false; ;)
@@ -132,7 +141,13 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    internal static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
+    internal static long Seconds(TimeSpan timeToLive)
+    {
+        if (timeToLive == Timeout.InfiniteTimeSpan)
+            return TtlSecondsMax;
+        ArgumentOutOfRangeException.ThrowIfLessThan(timeToLive, TimeSpan.Zero);
+        return (long)Math.Ceiling(timeToLive.TotalSeconds);
+    }
 
     /// <summary>Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.</summary>
     internal async Task<LeaseKeepAliveResponse?> TryRenewAsync(long id, CancellationToken cancellationToken)

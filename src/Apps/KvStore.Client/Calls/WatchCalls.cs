@@ -25,10 +25,11 @@ public sealed class WatchCalls : IWatchCalls
     {
         // Cancelling ends this watch, so it needs no KeyWatch, which makes two tasks for each batch to outlive a cancelled read.
         var isConfirmed = false;
-        await foreach (var answer in Open(range, options).ReadAllAsync(cancellationToken).ConfigureAwait(false))
+        var watcher = Open(range, options);
+        await foreach (var answer in watcher.ReadAllAsync(cancellationToken).ConfigureAwait(false))
         {
             if (answer.Canceled)
-                throw KeyWatch.Why(answer);
+                throw watcher.Why(answer);
             if (isConfirmed)
                 yield return WatchBatch.Of(answer);
             isConfirmed = true;

@@ -47,9 +47,10 @@ public sealed class Session : IKvSession
     internal KvClient Client => _client;
 
     /// <summary>Creates a lease and starts to renew it.</summary>
-    /// <param name="client">The client. Do not dispose it before the session.</param>
+    /// <param name="client">The client. If it is disposed first, the session is lost, and its lease stays until it expires.</param>
     /// <param name="timeToLive">How long the lease exists without a renewal, rounded up to whole seconds.</param>
     /// <param name="cancellationToken">Cancels the opening, but not an open session.</param>
+    /// <exception cref="ArgumentOutOfRangeException">The time is negative, and not <see cref="Timeout.InfiniteTimeSpan"/>, which means the longest lease.</exception>
     /// <exception cref="GrpcException">The lease was refused, or no member answered in time.</exception>
     public static async Task<Session> OpenAsync(KvClient client, TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
@@ -145,22 +146,23 @@ public sealed class Session : IKvSession
         var time = _client.Options.Time;
         var timeToLive = TimeToLive;
         var wait = timeToLive / 3;
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         while (true)
         {
             try
             {
-                await Task.Delay(LongTimes.Pause(wait), time, _closing.Token).ConfigureAwait(false);
+                await Task.Delay(LongTimes.Pause(wait), time, stop.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {
-                return SessionEnd.Closed;
+                return _closing.IsCancellationRequested ? SessionEnd.Closed : SessionEnd.NotRenewed;
             }
 
             var left = timeToLive - time.GetElapsedTime(sentAt);
             if (left <= TimeSpan.Zero)
                 return SessionEnd.NotRenewed;
             var sendingAt = time.GetTimestamp();
-            if (await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3))).ConfigureAwait(false) is not { } renewed)
+            if (await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3)), stop.Token).ConfigureAwait(false) is not { } renewed)
             {
                 // Try again soon. The attempt took time, and the pause must not outlast the lease.
                 left = timeToLive - time.GetElapsedTime(sentAt);
@@ -178,10 +180,10 @@ public sealed class Session : IKvSession
     }
 
     /// <summary>The new time to live in seconds. 0: the lease has ended. Null: no answer.</summary>
-    private async Task<long?> TryRenewAsync(TimeSpan limit)
+    private async Task<long?> TryRenewAsync(TimeSpan limit, CancellationToken stop)
     {
         using var timer = new CancellationTokenSource(LongTimes.Limit(limit), _client.Options.Time);
-        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, _closing.Token);
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, stop);
         try
         {
             return (await _client.Lease.TryRenewAsync(Lease.Value, attempt.Token).ConfigureAwait(false))?.TTL;
@@ -204,7 +206,7 @@ public enum SessionEnd
     LeaseGone,
 
     /// <summary>
-    /// The lease could not be renewed in time. It may still exist for a while, but the owner must not rely on it.
+    /// The lease could not be renewed in time, or the client was disposed. It may still exist for a while, but the owner must not rely on it.
     /// </summary>
     NotRenewed,
 }

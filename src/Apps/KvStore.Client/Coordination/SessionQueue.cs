@@ -48,6 +48,7 @@ internal sealed class SessionQueue(Session session, KvBytes name)
         {
             await LeaveAsync().ConfigureAwait(false);
             cancellationToken.ThrowIfCancellationRequested();
+            session.Client.Sender.ThrowIfDisposed();
             if (session.Lost.IsCancellationRequested)
                 throw Gone(failed);
             throw;

@@ -26,4 +26,7 @@ internal static partial class ClientLog
 
     [LoggerMessage(7, LogLevel.Warning, "Cannot load the new certificate files; still using the old ones")]
     public static partial void CertificatesUnreadable(this ILogger log, Exception failure);
+
+    [LoggerMessage(8, LogLevel.Warning, "Tls is set, but no endpoint uses it, so calls to {Endpoints} are not encrypted; begin the endpoints with https://")]
+    public static partial void TlsUnused(this ILogger log, string endpoints);
 }

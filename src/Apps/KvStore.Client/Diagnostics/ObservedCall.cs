@@ -35,7 +35,15 @@ internal sealed class ObservedCall
 
     public void OnSending(EndpointName endpoint) => (_endpoint, _sentAt) = (endpoint, Stopwatch.GetTimestamp());
 
-    public void EndAttempt(StatusCode code)
+    public void EndAttempt(GrpcException failure)
+    {
+        // An endpoint may look connected, and refuse the new connection that the attempt needs.
+        if (failure.NeverSent)
+            _sentAt = null;
+        EndAttempt(failure.Code);
+    }
+
+    private void EndAttempt(StatusCode code)
     {
         if (_sentAt is not { } sentAt)
             return;

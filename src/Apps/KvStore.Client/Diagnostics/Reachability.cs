@@ -6,13 +6,16 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client;
 
 /// <summary>Remembers which endpoints cannot be reached and why, logs the changes, and puts the causes into errors. Thread-safe.</summary>
-internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
+internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string> endpoints, Telemetry telemetry)
 {
     /// <summary>How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from it.</summary>
     private static readonly TimeSpan WarningPeriod = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(StringComparer.Ordinal);
     private volatile bool _wasConnected;
+
+    /// <summary>The endpoints as they may be shown. Those of the options may contain passwords.</summary>
+    public IReadOnlyList<string> Endpoints => endpoints;
 
     public void OnDialed(EndpointName endpoint, ConnectionFailure? failure)
     {
@@ -38,8 +41,8 @@ internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
     {
         if (!options.FailsFast || _wasConnected)
             return;
-        var failures = options.Endpoints.Select(FailureOf).OfType<ConnectionFailure>().Where(static failure => failure.IsPermanent).ToList();
-        if (failures.Count == options.Endpoints.Count)
+        var failures = endpoints.Select(FailureOf).OfType<ConnectionFailure>().Where(static failure => failure.IsPermanent).ToList();
+        if (failures.Count == endpoints.Count)
             throw new KvConfigurationException(failures, last);
     }
 
@@ -56,15 +59,24 @@ internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
     {
         var isLate = failure.Status == new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
         if (failure.Detail is not null || failure is KvConfigurationException || (!isLate && failure.GetBaseException() is GrpcException))
-            return failure;
+            return WithMissingPassword(failure);
         return new GrpcException(failure.Status, failure.Trailers, (isLate ? before : null) ?? failure.InnerException)
         {
             NeverSent = failure.NeverSent && before is null or { NeverSent: true },
             IsOfLogIn = failure.IsOfLogIn && before is null,
             Endpoint = failure.Endpoint ?? before?.Endpoint,
-            Detail = isLate ? Describe(failure) : $"at {failure.Endpoint ?? string.Join(" or ", options.Endpoints)}",
+            Detail = isLate ? Describe(failure) : $"at {failure.Endpoint ?? string.Join(" or ", endpoints)}",
         };
     }
+
+    /// <summary>
+    /// Explains a refusal that a user without a password causes. Such options are no error by themselves: they work with a client certificate, or while
+    /// authentication is off.
+    /// </summary>
+    public GrpcException WithMissingPassword(GrpcException refused) =>
+        options is { User.Length: > 0, Password: null, Token: null } && refused.Detail is null && refused.Message.Contains(AuthToken.NoUser, StringComparison.Ordinal)
+            ? new GrpcException(refused.Status, refused.Trailers, refused) { Endpoint = refused.Endpoint, Detail = $"the password of user \"{options.User}\" is missing; set Password" }
+            : refused;
 
     /// <summary>Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.</summary>
     public string Describe(GrpcException? last) => last switch
@@ -72,7 +84,7 @@ internal sealed class Reachability(KvClientOptions options, Telemetry telemetry)
         { NeverSent: false, Endpoint: { } endpoint, Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } =>
             $"{endpoint}: connected, but no answer; the member may have no leader or be overloaded",
         { NeverSent: false, Endpoint: { } endpoint } => $"{endpoint}: {last.Status.Message}",
-        _ => string.Join("; ", options.Endpoints.Select(endpoint => FailureOf(endpoint)?.ToString() ?? $"{endpoint}: no answer")),
+        _ => string.Join("; ", endpoints.Select(endpoint => FailureOf(endpoint)?.ToString() ?? $"{endpoint}: no answer")),
     };
 
     private ConnectionFailure? FailureOf(string endpoint) => _failures.TryGetValue(endpoint, out var last) ? last.Failure : null;

@@ -12,6 +12,7 @@ public interface IKeyWatch : IAsyncDisposable
     /// <summary>Waits for the next batch. Cancelling ends only the wait; the next read returns the batch.</summary>
     /// <exception cref="CompactedException">The next revision of the watch was compacted. The watch started too early, or was too slow.</exception>
     /// <exception cref="GrpcException">The server ended the watch, for example because a permission was revoked.</exception>
+    /// <exception cref="ObjectDisposedException">The client was disposed.</exception>
     ValueTask<WatchBatch> ReadAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Returns all batches until the token is cancelled. The same as calling <see cref="ReadAsync"/> in a loop.</summary>

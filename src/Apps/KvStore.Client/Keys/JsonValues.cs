@@ -40,6 +40,11 @@ public static class JsonValues
         {
             throw new KvValueException(entry, typeof(T), invalid);
         }
+        catch (NotSupportedException unreadable)
+        {
+            // The value decides this, too: for example, an object of an abstract type has no type discriminator.
+            throw new KvValueException(entry, typeof(T), new JsonException(unreadable.Message, unreadable));
+        }
     }
 }
 

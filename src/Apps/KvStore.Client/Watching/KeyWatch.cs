@@ -65,7 +65,7 @@ public sealed class KeyWatch : IKeyWatch
         {
             await (_step ?? Task.CompletedTask).ConfigureAwait(false);
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException)
+        catch (Exception ended) when (ended is OperationCanceledException or GrpcException or ObjectDisposedException)
         {
             // The pending read ends with the watch.
         }
@@ -83,14 +83,6 @@ public sealed class KeyWatch : IKeyWatch
         _step = null;
         ObjectDisposedException.ThrowIf(!moved, this);
         var answer = _answers.Current;
-        return answer.Canceled ? throw Why(answer) : answer;
-    }
-
-    internal static Exception Why(WatchResponse answer)
-    {
-        if (answer.CompactRevision != 0)
-            return new CompactedException(new Revision(answer.CompactRevision));
-        var code = answer.CancelReason.Contains("permission denied", StringComparison.Ordinal) ? StatusCode.PermissionDenied : StatusCode.FailedPrecondition;
-        return new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled");
+        return answer.Canceled ? throw _watcher.Why(answer) : answer;
     }
 }

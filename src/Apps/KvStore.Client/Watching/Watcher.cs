@@ -42,10 +42,11 @@ public sealed class Watcher
         var confirmed = false;
         var canceled = false;
         var pauses = 0;
+        using var end = new WaitEnd(cancellationToken, _sender.Disposed);
         while (!canceled)
         {
-            using var stream = await OpenAsync(cancellationToken).ConfigureAwait(false);
-            while (!canceled && stream is not null && await NextAsync(stream, cancellationToken).ConfigureAwait(false) is { } answer)
+            using var stream = await OpenAsync(end).ConfigureAwait(false);
+            while (!canceled && stream is not null && await NextAsync(stream, end).ConfigureAwait(false) is { } answer)
             {
                 (canceled, pauses, _lastFailure, _interruptedAt) = (answer.Canceled, 0, null, null);
                 if (!Follow(answer) || (answer.Created && !answer.Canceled && confirmed))
@@ -68,6 +69,7 @@ public sealed class Watcher
     /// <summary>Requests a progress notification. Does nothing while the stream is being opened again. Only one thread may call this at a time.</summary>
     public async Task RequestProgressAsync(CancellationToken cancellationToken = default)
     {
+        _sender.ThrowIfDisposed();
         if (Volatile.Read(ref _stream) is not { } stream)
             return;
         try
@@ -80,6 +82,15 @@ public sealed class Watcher
         }
     }
 
+    /// <summary>The error for an answer with `canceled`.</summary>
+    internal Exception Why(WatchResponse answer)
+    {
+        if (answer.CompactRevision != 0)
+            return new CompactedException(new Revision(answer.CompactRevision));
+        var code = answer.CancelReason.Contains("permission denied", StringComparison.Ordinal) ? StatusCode.PermissionDenied : StatusCode.FailedPrecondition;
+        return _sender.Reachability.WithMissingPassword(new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled"));
+    }
+
     private void ThrowIfOutageIsTooLong()
     {
         if (_outageTimeout is not { } limit || _sender.Options.Time.GetElapsedTime(_interruptedAt ??= _sender.Options.Time.GetTimestamp()) < limit)
@@ -89,13 +100,14 @@ public sealed class Watcher
             Endpoint = _lastFailure?.Endpoint,
             // A stream does not know which endpoint answered it.
             Detail = _lastFailure is { NeverSent: false, Endpoint: null } answered
-                ? $"{string.Join(" or ", _sender.Options.Endpoints)}: {answered.Message}"
+                ? $"{string.Join(" or ", _sender.Reachability.Endpoints)}: {answered.Message}"
                 : _sender.Reachability.Describe(_lastFailure),
         };
     }
 
-    private async Task<DuplexCall<WatchRequest, WatchResponse>?> OpenAsync(CancellationToken cancellationToken)
+    private async Task<DuplexCall<WatchRequest, WatchResponse>?> OpenAsync(WaitEnd end)
     {
+        var cancellationToken = end.Token;
         DuplexCall<WatchRequest, WatchResponse>? stream = null;
         try
         {
@@ -108,23 +120,27 @@ public sealed class Watcher
             Volatile.Write(ref _stream, stream);
             return stream;
         }
-        catch (GrpcException failed) when (cancellationToken.IsCancellationRequested || MayOpenAnother(failed))
+        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && cancellationToken.IsCancellationRequested)
+        {
+            stream?.Dispose();
+            throw end.Replace(ended as OperationCanceledException ?? new OperationCanceledException())!;
+        }
+        catch (GrpcException failed) when (MayOpenAnother(failed))
         {
             _lastFailure = failed;
             stream?.Dispose();
-            cancellationToken.ThrowIfCancellationRequested();
             return null;
         }
     }
 
     /// <summary>The next complete answer. Null if the stream broke and the watch can continue on a new one.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<WatchResponse?> NextAsync(DuplexCall<WatchRequest, WatchResponse> stream, CancellationToken cancellationToken)
+    private async ValueTask<WatchResponse?> NextAsync(DuplexCall<WatchRequest, WatchResponse> stream, WaitEnd end)
     {
         WatchResponse? begun = null;
         try
         {
-            while (await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            while (await stream.MoveNextAsync(end.Token).ConfigureAwait(false))
             {
                 var piece = stream.Current;
                 if (piece.Canceled && MayRenewToken(piece.CancelReason))
@@ -137,6 +153,10 @@ public sealed class Watcher
             }
 
             return null;
+        }
+        catch (Exception ended) when (end.Replace(ended) is { } replaced)
+        {
+            throw replaced;
         }
         catch (GrpcException failed) when (MayOpenAnother(failed))
         {

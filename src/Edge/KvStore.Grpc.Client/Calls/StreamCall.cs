@@ -91,12 +91,16 @@ public sealed class StreamCall : IDisposable
         _call.Dispose();
         _deadline.Dispose();
         _ = _reading?.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        if (!_writing.IsCompletedSuccessfully)
+            _ = _writing.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
     }
 
     /// <summary>Sends the only request. Do not wait for it: if it fails, the reader gets the status with the reason.</summary>
     internal async Task PostAsync(ReadOnlyMemory<byte> message)
     {
-        await WriteAsync(message).ConfigureAwait(false);
-        await CompleteAsync().ConfigureAwait(false);
+        var writing = WriteAsync(message);
+        await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (writing.IsCompletedSuccessfully)
+            await CompleteAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

@@ -4,7 +4,10 @@ using System.Net.Sockets;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>An endpoint as users write it, parsed: where to connect, whether to use TLS, and the value of `:authority`.</summary>
+/// <summary>
+/// An endpoint as users write it, parsed: where to connect, whether to use TLS, and the value of `:authority`. The text is for logs and errors, so parsing
+/// replaces the user part of a URL by `***`.
+/// </summary>
 public sealed record EndpointName(string Text, string Host, int Port, bool IsTls, string? SocketPath)
 {
     /// <summary>etcd's client port, used if the endpoint has none.</summary>
@@ -35,15 +38,15 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         switch (scheme)
         {
             case "unix" or "unixs":
-                throw new ArgumentException($"endpoint \"{text}\" is not the path of a socket");
+                throw new ArgumentException($"endpoint \"{Redacted(text, isValid: false)}\" is not the path of a socket");
             case "http" or "https":
                 // Like etcd's client, use only the host and port of a URL. Without a scheme, other parts are an error.
                 var isMore = schemeEnd < 0 && rest.AsSpan().ContainsAny(PartsOfUrls);
                 return !isMore && TryReadHost(rest, out var host, out var port)
-                    ? new EndpointName(text, host, port, scheme == "https", SocketPath: null)
-                    : throw new ArgumentException($"endpoint \"{text}\" is not a host with a port");
+                    ? new EndpointName(Redacted(text, isValid: true), host, port, scheme == "https", SocketPath: null)
+                    : throw new ArgumentException($"endpoint \"{Redacted(text, isValid: false)}\" is not a host with a port");
             default:
-                throw new ArgumentException($"endpoint {text}: unsupported scheme {scheme}; use http, https, unix or unixs");
+                throw new ArgumentException($"endpoint {Redacted(text, isValid: false)}: unsupported scheme {scheme}; use http, https, unix or unixs");
         }
     }
 
@@ -54,10 +57,14 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     public static EndpointName OfMember(string url)
     {
         if (!MemberUrl.TryRead(url, out var read, out var problem))
-            return new EndpointName(url, "localhost", 0, IsTls: false, SocketPath: null) { Problem = problem };
+        {
+            var shown = Redacted(url, isValid: false);
+            return new EndpointName(shown, "localhost", 0, IsTls: false, SocketPath: null) { Problem = shown == url ? problem : $"invalid URL {shown}" };
+        }
+
         return read.IsSocket
             ? new EndpointName(url, "localhost", 0, read.IsTls, read.Host)
-            : new EndpointName(url, Bracketed(read.Host), read.Port, read.IsTls, SocketPath: null);
+            : new EndpointName(Redacted(url, isValid: true), Bracketed(read.Host), read.Port, read.IsTls, SocketPath: null);
     }
 
     /// <summary>
@@ -86,6 +93,15 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         host = Bracketed(dialled ?? "");
         port = DefaultPort;
         return dialled is not null && (digits.Length == 0 || (int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out port) && port is > 0 and <= ushort.MaxValue));
+    }
+
+    /// <summary>A URL may be invalid because its password contains a slash, so then everything before the last `@` is hidden.</summary>
+    private static string Redacted(string text, bool isValid)
+    {
+        var start = text.IndexOf("://", StringComparison.Ordinal) is >= 0 and var schemeEnd ? schemeEnd + 3 : 0;
+        var rest = text.AsSpan(start);
+        var authority = isValid && rest.IndexOfAny("/?#") is >= 0 and var end ? rest[..end] : rest;
+        return authority.LastIndexOf('@') is >= 0 and var at ? $"{text[..start]}***{rest[at..]}" : text;
     }
 
     private static string Bracketed(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;

@@ -73,7 +73,12 @@ internal sealed class EndpointPool : IDisposable
         for (var begun = 0; ;)
         {
             if (begun < inTurn.Length)
+            {
                 attempts.Add(ConnectAsync(inTurn[begun++]));
+                // Observe the exception, because at most one attempt is awaited.
+                _ = attempts[^1].ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+            }
+
             var patience = begun < inTurn.Length ? _headStart : Timeout.InfiniteTimeSpan;
             try
             {
