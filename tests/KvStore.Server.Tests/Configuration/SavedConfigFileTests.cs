@@ -88,7 +88,7 @@ public sealed class SavedConfigFileTests : IDisposable
         ["a period after a word"] = (Replaced("warn", "warn."), 8, "--log-level: unknown value \"warn.\""),
         ["digits in groups"] = (Replaced("8589934592", "8,589,934,592"), 6, "quota-backend-bytes: expected a whole number, not \"8,589,934,592\""),
         ["digits in groups with points"] = (Replaced(": 200\n", ": 2.000\n"), 4, "heartbeat-interval: expected a whole number that is not negative, not \"2.000\""),
-        ["a zero before a number"] = (Replaced(": 200\n", ": 0200\n"), 4, "not \"0200\""),
+        ["a zero before a number"] = (Replaced(": 200\n", ": 0200\n"), 4, "not \"0200\"; remove the leading zero"),
         ["a minus of a word processor"] = (Replaced("8589934592", "−1"), 6, "not \"−1\""),
         ["a number that a spreadsheet shortened"] = (Replaced("8589934592", "8.59E+09"), 6, "not \"8.59E+09\""),
         ["the commas of a spreadsheet"] = (Replaced("name: m1", "name: m1,"), 2, "name: \"m1,\" ends with a separator"),

@@ -69,6 +69,31 @@ public sealed class TypedValueTests
         Invoking(() => Read([], (variable, "M\uFFFDller"))).Should().ThrowExactly<ConfigurationException>().WithMessage($"* for {variable}: {Reason}");
     }
 
+    [Theory]
+    [InlineData("--log-level=")]
+    [InlineData("--log-format=")]
+    [InlineData("--metrics=")]
+    [InlineData("--auto-compaction-mode=")]
+    [InlineData("--auto-compaction-retention=")]
+    [InlineData("--auto-compaction-retention=", "--auto-compaction-mode=revision")]
+    public void Word_ThatIsEmpty_IsTheDefault(params string[] arguments)
+    {
+        var (options, clean) = (Read(arguments), Read([]));
+        (options.LogLevel, options.LogsForPeople, options.MeasuresCalls, options.Maintenance).Should().Be((clean.LogLevel, clean.LogsForPeople, clean.MeasuresCalls, clean.Maintenance));
+    }
+
+    [Theory]
+    [InlineData("0x10000000")]
+    [InlineData("0o2000000000")]
+    [InlineData("268_435_456")]
+    [InlineData("2.68435456e+08")]
+    [InlineData("0268435456")]
+    public void Number_AsGoOrATemplateWritesIt_IsRead(string number)
+    {
+        Read(["--quota-backend-bytes=" + number]).QuotaBytes.Should().Be(268_435_456);
+        Read([], ("ETCD_SNAPSHOT_CATCHUP_ENTRIES", number)).SnapshotCatchUpEntries.Should().Be(268_435_456);
+    }
+
     [Fact]
     public void DataDirectory_ThatIsEmpty_IsTheDefault() => Read(["--name=m1", "--data-dir="]).DataDirectory.Should().Be("m1.etcd");
 

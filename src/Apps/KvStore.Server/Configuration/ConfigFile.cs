@@ -167,7 +167,8 @@ internal sealed class ConfigFile
             _ => text,
         };
 
-        ConfigurationException Expected(string wanted) => Refusal(line, $"{key}: expected {wanted}, not \"{text}\"");
+        ConfigurationException Expected(string wanted) =>
+            Refusal(line, $"{key}: expected {wanted}, not \"{text}\"{(text is ['0', >= '0' and <= '9', ..] ? "; remove the leading zero, which means octal in YAML" : "")}");
     }
 
     private string Text(string key, long line, ServerFlag flag, ConfigNode value)

@@ -14,10 +14,10 @@ internal static class FlagValue
     public static (bool Value, string? Problem) Bool(string text) => TryReadBool(text, out var value) ? (value, null) : (false, NoValue);
 
     public static (long Value, string? Problem) Int(string text) =>
-        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var value) ? (value, null) : (0, NoNumber(text.TrimStart('-', '+')));
+        long.TryParse(InDigits(text), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var value) ? (value, null) : (0, NoNumber(text.TrimStart('-', '+')));
 
     public static (ulong Value, string? Problem) Uint(string text) =>
-        ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? (value, null) : (0, NoNumber(text));
+        ulong.TryParse(InDigits(text), NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? (value, null) : (0, NoNumber(text));
 
     /// <summary>Limits the time to the maximum of .NET's timers, because people write thousands of hours for "never".</summary>
     public static (TimeSpan Value, string? Problem) Duration(string text) =>
@@ -30,6 +30,9 @@ internal static class FlagValue
         value = text is "1" or "t" or "T" or "true" or "TRUE" or "True";
         return value || text is "0" or "f" or "F" or "false" or "FALSE" or "False";
     }
+
+    /// <summary>Go also reads 0x3e8 and 1_000, and templates write 1e+03. Flags take the same forms as the configuration file.</summary>
+    private static string InDigits(string text) => YamlNumber.Read(text)?.ToString(CultureInfo.InvariantCulture) ?? text;
 
     /// <summary>Go has another text for a number that is too large.</summary>
     private static string NoNumber(string digits) => digits.Length > 0 && digits.All(char.IsAsciiDigit) ? "value out of range" : NoValue;

@@ -35,7 +35,7 @@ internal sealed record MaintenanceSettings
         var check = settings.Get(CorruptCheckTimeFlag);
         if (check < TimeSpan.Zero)
             throw settings.Invalid(CorruptCheckTimeFlag, "it is negative");
-        var byRevision = settings.Word(AutoCompactionModeFlag) switch
+        var byRevision = settings.WordOrDefault(AutoCompactionModeFlag) switch
         {
             "periodic" => false,
             "revision" => true,
@@ -55,7 +55,8 @@ internal sealed record MaintenanceSettings
     /// <summary>A plain number means hours. A time that is negative or shorter than a second is refused (TOB-011).</summary>
     private static TimeSpan ReadTime(Settings settings)
     {
-        var text = settings.Get(AutoCompactionRetentionFlag);
+        // Not in lower case: 1M may mean a month.
+        var text = settings.Get(AutoCompactionRetentionFlag) is { Length: > 0 } given ? given : AutoCompactionRetentionFlag.Default;
         if (TryReadNumber(text, out _))
             text += "h";
         return GoDuration.TryParse(text, out var time) && (time == TimeSpan.Zero || time >= TimeSpan.FromSeconds(1)) ? time : throw Refused(settings);
@@ -64,7 +65,7 @@ internal sealed record MaintenanceSettings
     private static TimeSpan Longer(TimeSpan interval) => interval < _intervalMin ? _intervalMin : interval;
 
     private static long ReadRevisions(Settings settings) =>
-        TryReadNumber(settings.Get(AutoCompactionRetentionFlag), out var revisions) ? revisions : throw Refused(settings);
+        TryReadNumber(settings.WordOrDefault(AutoCompactionRetentionFlag), out var revisions) ? revisions : throw Refused(settings);
 
     private static bool TryReadNumber(string text, out long number) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);

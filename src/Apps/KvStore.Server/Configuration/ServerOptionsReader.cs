@@ -247,7 +247,7 @@ internal static class ServerOptionsReader
 
     private static string ReadChoice(Settings settings, ServerFlag<string> flag, params ReadOnlySpan<string> choices)
     {
-        var value = settings.Word(flag);
+        var value = settings.WordOrDefault(flag);
         return choices.Contains(value) ? value : throw new ConfigurationException($"--{flag.Name}: unknown value \"{value}\" (must be one of: {string.Join(", ", choices!)})");
     }
 

@@ -90,6 +90,9 @@ internal sealed class Settings
     /// <summary>The value in lower case, for flags with a fixed list of values.</summary>
     public string Word(ServerFlag<string> flag) => Get(flag).ToLowerInvariant();
 
+    /// <summary>As <see cref="Word"/>, for flags where etcd takes an empty value, such as an unset variable of the shell, for the default.</summary>
+    public string WordOrDefault(ServerFlag<string> flag) => Word(flag) is { Length: > 0 } word ? word : flag.Default;
+
     /// <summary>The value as the operator wrote it.</summary>
     public string TextOf(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) ? value.Text : flag.Default;
 
