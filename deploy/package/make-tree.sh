@@ -28,7 +28,8 @@ cp "$root/deploy/package/kvstore.env" "$tree/share/kvstore/kvstore.env"
 cp "$root/deploy/systemd/kvstore.env" "$tree/share/kvstore/member.env"
 cp -r "$root/deploy/monitoring" "$tree/share/kvstore/"
 sed -i "s|file:///usr/share|file://$prefix/share|" "$tree"/share/kvstore/monitoring/*.yml
-cp "$root/LICENSE" "$root"/docs/{INSTALL,OPERATIONS,MONITORING,KVCTL,PROXIES}.md "$tree/share/doc/kvstore/"
+# All pages, because they link to each other.
+cp -r "$root/LICENSE" "$root"/docs/* "$tree/share/doc/kvstore/"
 
 if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi
 mkdir -p "$tree/share/zsh/$zsh"
