@@ -17,8 +17,15 @@ public sealed class PublicApiTests
     [MemberData(nameof(Packages))]
     public void PublicApi_IsThatOfItsFile(string project)
     {
-        // By default, the generator leaves out Microsoft's namespaces, where the extension methods are.
-        var options = new ApiGeneratorOptions { IncludeAssemblyAttributes = false, DenyNamespacePrefixes = [], TreatRecordsAsClasses = false };
+        var options = new ApiGeneratorOptions
+        {
+            IncludeAssemblyAttributes = false,
+            // By default, the generator leaves out Microsoft's namespaces, where the extension methods are.
+            DenyNamespacePrefixes = [],
+            TreatRecordsAsClasses = false,
+            // It names a private type that the compiler numbers, so any new private member would look like a break.
+            ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],
+        };
         var api = Assembly.LoadFrom(Assemblies.PathOf(project)).GeneratePublicApi(options).Split('\n');
         var path = Path.Combine(Folder, $"KvStore.{project}.txt");
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
