@@ -91,6 +91,7 @@ public readonly record struct NodeCounters
     /// <summary>The number of proposals that wait for a leader now.</summary>
     public int ProposalsHeld { get; init; }
 
+    /// <summary>How often a leader has become known since the start, including the first one.</summary>
     public long LeaderChanges { get; init; }
 
     /// <summary>The number of confirmed linearizable reads.</summary>

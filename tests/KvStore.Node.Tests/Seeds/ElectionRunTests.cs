@@ -44,6 +44,18 @@ public sealed class ElectionRunTests
     }
 
     [Fact]
+    public void LeaderChanges_CountEachNewLeaderOnce_AndNoLoss()
+    {
+        var cluster = TestCluster.Found(3, seed: 1);
+        var leader = cluster.Leader();
+        cluster.UntilConverged();
+        cluster.Alive.Select(static member => member.Status.Counters.LeaderChanges).Should().Equal(1, 1, 1);
+        leader.Kill();
+        cluster.Until(() => cluster.Alive.All(member => member.Status.HasLeader && member.Status.Leader != leader.Id), "the next leader");
+        cluster.Alive.Select(static member => member.Status.Counters.LeaderChanges).Should().Equal(2, 2);
+    }
+
+    [Fact]
     public void LeaderEnded_MembersFarFromEachOther_TheNextLeadsWithoutASplitVote()
     {
         var figures = ElectionRun.LoseLeaders(seed: 2, members: 3, Far, jitter: Far / 10, times: 12, LeaderLoss.Ended);

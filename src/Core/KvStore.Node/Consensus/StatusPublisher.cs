@@ -41,7 +41,9 @@ internal sealed class StatusPublisher
             return;
         _leader = leader;
         _leaderSince = now;
-        _leaderChanges++;
+        // As in etcd, the loss of a leader does not count. Otherwise each election would count twice.
+        if (!leader.IsNone)
+            _leaderChanges++;
     }
 
     /// <summary>Updates the progress of the peers. Once per tick is enough, because only people need it, not calls.</summary>
