@@ -45,6 +45,28 @@ public sealed class CertificateExpiryTests
         page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{authorities}\"}}"].Should().Be(Now.AddDays(10).ToUnixTimeSeconds());
     }
 
+    [Fact]
+    public void Listener_ThatReloadsItsFiles_LogsTheirEndAtOnce()
+    {
+        using var folder = new TestFolder();
+        var (own, authorities) = (Write(folder.Combine("own.pem"), Now.AddDays(365)), Write(folder.Combine("ca.pem"), Now.AddDays(365)));
+        var lines = new LoggedLines();
+        using var logger = lines.CreateLogger();
+        const string Url = "https://127.0.0.1:2379";
+        string[] flags = ["--listen-client-urls", Url, "--advertise-client-urls", Url, "--cert-file", own, "--key-file", own, "--trusted-ca-file", authorities];
+        var options = ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(flags), new Dictionary<string, string>()));
+        var listener = TlsSetup.ForListener(options, options.ClientTls, "client", logger)!;
+        var source = new TlsMaterialSource(new TlsFiles(own, own, authorities, null), listener.OnUnreadable, listener.OnReplaced);
+        source.Current();
+        File.SetLastWriteTimeUtc(Write(own, Now.AddDays(-1)), Now.AddDays(1).UtcDateTime);
+        Write(authorities, Now.AddDays(365), Now.AddDays(10));
+        source.Current();
+        lines.Take().Should().SatisfyRespectively(
+            line => line.Should().Contain("reloaded the certificate files"),
+            line => line.Should().ContainAll("\"error\"", "has expired", own),
+            line => line.Should().ContainAll("\"warn\"", "expires within 30 days", authorities));
+    }
+
     /// <summary>Writes a key, and a self-signed certificate for each end.</summary>
     private static string Write(string path, params DateTimeOffset[] ends)
     {

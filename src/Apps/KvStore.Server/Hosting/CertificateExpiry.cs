@@ -32,17 +32,28 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
             text.Sample(MetricName, PrometheusText.Label("file", path), EndOf(certificate).ToUnixTimeSeconds());
     }
 
+    /// <summary>Checks the certificates that a listener has just reloaded from these files.</summary>
+    public static void LogReloaded(TlsSettings paths, TlsMaterial material, ILogger logger, DateTimeOffset now)
+    {
+        Log(paths.Certificate, CertificatesOf(material).MinBy(EndOf)!, logger, now);
+        if (material.Authorities is { } authorities)
+            Log(paths.TrustedAuthorities, authorities.MinBy(EndOf)!, logger, now);
+    }
+
     private void Log()
     {
         foreach (var (path, certificate) in FirstToExpire())
-        {
-            var left = EndOf(certificate) - time.GetUtcNow();
-            (string, object?)[] fields = [("file", path), ("subject", certificate.Subject), ("not-after", EndOf(certificate))];
-            if (left < TimeSpan.Zero)
-                logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
-            else if (left < WarnBefore)
-                logger.Warn("a certificate expires within 30 days; replace it", fields);
-        }
+            Log(path, certificate, logger, time.GetUtcNow());
+    }
+
+    private static void Log(string path, X509Certificate2 certificate, ILogger logger, DateTimeOffset now)
+    {
+        var left = EndOf(certificate) - now;
+        (string, object?)[] fields = [("file", path), ("subject", certificate.Subject), ("not-after", EndOf(certificate))];
+        if (left < TimeSpan.Zero)
+            logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
+        else if (left < WarnBefore)
+            logger.Warn("a certificate expires within 30 days; replace it", fields);
     }
 
     // Several flags may name the same file.

@@ -49,6 +49,7 @@ internal static class TlsSetup
                 ("certificate-serial", material.Certificate?.SerialNumber), ("not-after", material.Certificate?.NotAfter.ToUniversalTime().ToString("O", CultureInfo.InvariantCulture)),
                 ("authorities", material.Authorities?.Count ?? 0), ("revoked", material.Revoked?.Count ?? 0));
             WarnOfRevocationList(material, role, logger);
+            CertificateExpiry.LogReloaded(files, material, logger, TimeProvider.System.GetUtcNow());
         },
         OnUnreadable = exception => logger.Warn("cannot load the new certificate files; still using the old ones", ("endpoint", role), ("error", exception.Message)),
     };
