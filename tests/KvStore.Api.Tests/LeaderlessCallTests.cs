@@ -32,6 +32,34 @@ public sealed class LeaderlessCallTests
         (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).StatusCode.Should().Be(503);
     }
 
+    /// <summary>The waiting calls are never swept here, so only the missing leader can end the probe.</summary>
+    [Fact]
+    public async Task HealthProbe_ThatWaitsForAnElection_FailsWhenTheNextLeaderIsOverdue()
+    {
+        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5), SweepInterval = Timeout.InfiniteTimeSpan };
+        await using var host = await ApiHost.StartAsync(options);
+        var lost = host.Member.Now;
+        LoseLeader(host, lost);
+        host.Member.HoldsReplies = true;
+        var probe = host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false).AsTask();
+        probe.IsCompleted.Should().BeFalse();
+
+        host.Member.Clock = () => lost + (2 * options.ElectionTimeout);
+        var answer = await probe.WaitAsync(TimeSpan.FromMinutes(1));
+        (answer.StatusCode, answer.Body).Should().Be((503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n"));
+    }
+
+    [Fact]
+    public async Task HealthProbe_WhoseLeaderIsLostDuringItsRead_AsksTheNextOne()
+    {
+        await using var host = await ApiHost.StartAsync();
+        (host.Member.HoldsReplies, host.Member.ReadError) = (true, Protocol.EtcdErrors.LeaderChanged);
+        var probe = host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false);
+        host.Member.ReadError = null;
+        host.Member.Release();
+        (await probe).StatusCode.Should().Be(200);
+    }
+
     /// <summary>The streams of before were ended; one that is opened as soon as there is a leader again is not.</summary>
     [Fact]
     public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()

@@ -82,5 +82,7 @@ public sealed record ApiOptions
 
     public TopOptions Top { get; init; } = new();
 
+    public ServiceEvents Events { get; init; } = new();
+
     public required TimeProvider Time { get; init; }
 }

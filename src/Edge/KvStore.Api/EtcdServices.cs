@@ -64,7 +64,7 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);
         var health = new HealthCounts();
-        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, health);
+        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, health, options.Events);
         VersionEndpoint = new VersionEndpoint(node, options);
         Metrics = new MemberMetrics(node, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
     }

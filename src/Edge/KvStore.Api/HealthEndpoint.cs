@@ -1,5 +1,6 @@
 using System.Text.Encodings.Web;
 using KvStore.Node;
+using KvStore.Protocol;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
@@ -21,9 +22,11 @@ public sealed class HealthEndpoint
     private readonly LeaderMonitor _leaders;
     private readonly HealthCounts _counts;
     private readonly StoreProbe _store;
+    private readonly ServiceEvents _events;
 
-    internal HealthEndpoint(IKvNode node, NodeCalls calls, LeaderMonitor leaders, HealthCounts counts)
+    internal HealthEndpoint(IKvNode node, NodeCalls calls, LeaderMonitor leaders, HealthCounts counts, ServiceEvents events)
     {
+        _events = events;
         _leaders = leaders;
         _counts = counts;
         _node = node;
@@ -36,11 +39,13 @@ public sealed class HealthEndpoint
     /// <param name="isSerializable">?serializable=true: check this member alone, with or without a leader.</param>
     public async ValueTask<HttpAnswer> AnswerAsync(IReadOnlyCollection<string> excluded, bool isSerializable)
     {
-        var reason = Alarm(excluded) ?? Leader(isSerializable) ?? await ReadAsync(isSerializable).ConfigureAwait(false);
-        _counts.OnHealth(reason is null);
-        return reason is null
-            ? new HttpAnswer(200, PlainText, """{"health":"true","reason":""}""")
-            : new HttpAnswer(503, PlainText, $"{{\"health\":\"false\",\"reason\":\"{JavaScriptEncoder.Default.Encode(reason)}\"}}\n");
+        var failure = Alarm(excluded) ?? (isSerializable ? FailedRead(_store.Read()) : await CheckClusterAsync().ConfigureAwait(false));
+        _counts.OnHealth(failure is null);
+        if (failure is null)
+            return new HttpAnswer(200, PlainText, """{"health":"true","reason":""}""");
+        var body = $"{{\"health\":\"false\",\"reason\":\"{JavaScriptEncoder.Default.Encode(failure.Reason)}\"}}";
+        _events.OnUnhealthy?.Invoke(failure, body);
+        return new HttpAnswer(503, PlainText, body + "\n");
     }
 
     /// <summary>GET /livez or /readyz, or one of their checks by name.</summary>
@@ -75,25 +80,38 @@ public sealed class HealthEndpoint
         _ => _store.Read(),
     };
 
-    private string? Alarm(IReadOnlyCollection<string> excluded)
+    private HealthFailure? Alarm(IReadOnlyCollection<string> excluded)
     {
         foreach (var alarm in _node.Applied.Alarms)
         {
             var name = AlarmNames.Of(alarm.Kind);
             if (!excluded.Contains(name))
-                return "ALARM " + name;
+                return new HealthFailure(HealthCause.Alarm, name);
         }
 
         return null;
     }
 
-    private string? Leader(bool isSerializable) => isSerializable || _leaders.HasLeaderSoon ? null : "RAFT NO LEADER";
-
-    private async ValueTask<string?> ReadAsync(bool isSerializable)
+    /// <summary>A probe waits for an election. It fails as soon as a new probe would, not only at the time limit of its read.</summary>
+    private async ValueTask<HealthFailure?> CheckClusterAsync()
     {
-        var error = isSerializable ? _store.Read() : await ReadLinearizablyAsync().ConfigureAwait(false);
-        return error is null ? null : "RANGE ERROR:" + error;
+        var reply = await AskLeaderAsync().ConfigureAwait(false);
+        // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep changing.
+        if (reply?.Error == EtcdErrors.LeaderChanged)
+            reply = await AskLeaderAsync().ConfigureAwait(false);
+        return reply is { } answered ? FailedRead(answered.Error?.Text ?? _store.Read()) : HealthFailure.NoLeader;
     }
+
+    /// <summary>Null if the next leader is overdue.</summary>
+    private async ValueTask<Reply?> AskLeaderAsync()
+    {
+        if (!_leaders.HasLeaderSoon)
+            return null;
+        var read = _calls.AskAsync(call: null, NodeRequest.ReadIndex).AsTask();
+        return await _leaders.WaitUnlessOverdueAsync(read).ConfigureAwait(false) ? await read.ConfigureAwait(false) : null;
+    }
+
+    private static HealthFailure? FailedRead(string? error) => error is null ? null : new HealthFailure(HealthCause.Read, error);
 
     private async ValueTask<string?> ReadLinearizablyAsync() => (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text ?? _store.Read();
 }

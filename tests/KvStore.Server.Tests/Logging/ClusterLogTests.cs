@@ -1,5 +1,7 @@
+using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Protocol.Auth;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
@@ -25,6 +27,7 @@ public sealed class ClusterLogTests
         second.Start();
         await second.UntilReadyAsync();
 
+        await ChangeUsersAndRolesAsync(client);
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
         await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await client.Auth.EnableAsync(new AuthEnableRequest());
@@ -39,6 +42,7 @@ public sealed class ClusterLogTests
             (await LineAsync(member, "alarm raised")).Should().ContainAll("\"alarm\":\"NOSPACE\"", $"\"from\":\"{id:x}\"", "\"name\":\"m2\"", "the quota is full");
             (await LineAsync(member, "alarm disarmed")).Should().Contain("\"alarm\":\"NOSPACE\"");
             member.Process.Errors.Should().MatchRegex("(?s)\"enabled authentication\".*\"disabled authentication\"");
+            await ExpectUsersAndRolesAsync(member);
         }
 
         await RepeatAsync(() => AlarmAsync(first, "ACTIVATE", id));
@@ -50,6 +54,37 @@ public sealed class ClusterLogTests
         await second.UntilLoggedAsync("alarm raised");
         await RepeatAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }));
         (await LineAsync(first, "removed member")).Should().ContainAll("\"name\":\"m2\"", $"\"removed-remote-peer-urls\":[\"{url}\"]");
+    }
+
+    private static async Task ChangeUsersAndRolesAsync(KvClient client)
+    {
+        var (key, end) = (ByteString.CopyFromUtf8("a"), ByteString.CopyFromUtf8("b"));
+        await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "anna", Password = "secret" });
+        await client.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "anna", Password = "secret too" });
+        await client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "app" });
+        await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "anna", Role = "app" });
+        foreach (var type in new[] { Permission.Types.Type.Read, Permission.Types.Type.Readwrite })
+            await client.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "app", Perm = new Permission { PermType = type, Key = key, RangeEnd = end } });
+        await client.Auth.RoleRevokePermissionAsync(new AuthRoleRevokePermissionRequest { Role = "app", Key = key, RangeEnd = end });
+        await client.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "anna", Role = "app" });
+        await client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = "app" });
+        await client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "anna" });
+    }
+
+    private static async Task ExpectUsersAndRolesAsync(ServerProcess member)
+    {
+        const string Anna = "\"user-name\":\"anna\"", App = "\"role-name\":\"app\"";
+        foreach (var message in new[] { "added a user", "changed a password of a user", "deleted a user" })
+            await LineAsync(member, message, Anna);
+        foreach (var message in new[] { "created a role", "deleted a role" })
+            await LineAsync(member, message, App);
+        (await LineAsync(member, "granted a role to a user", Anna)).Should().ContainAll("\"added-role-name\":\"app\"", "\"user-roles\":[\"app\"]");
+        (await LineAsync(member, "revoked a role from a user", Anna)).Should().ContainAll("\"revoked-role-name\":\"app\"", "\"new-user-roles\":[]");
+        foreach (var type in new[] { "READ", "READWRITE" })
+            (await LineAsync(member, "granted/updated a permission to a user", $"\"permission-name\":\"{type}\"")).Should().Contain("\"user-name\":\"app\"");
+        (await LineAsync(member, "revoked a permission on range")).Should().ContainAll(App, "\"key\":\"a\"", "\"range-end\":\"b\"");
+        // Every bcrypt hash begins with $2.
+        member.Process.Errors.Should().NotContainAny("secret", "$2");
     }
 
     /// <summary>Waits for the line, which must be there only once.</summary>

@@ -1,3 +1,4 @@
+using KvStore.Api;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Testing;
@@ -28,6 +29,40 @@ public sealed class EtcdLineTests : ILogEventSink
             "failed to reach the peer URL error=\"refused\" remote-member-id=\"b\"",
             "established TCP streaming connection with remote peer channel=\"Log\" remote-peer-id=\"b\"",
             "lost TCP streaming connection with remote peer channel=\"Log\" error=\"EOF\" remote-peer-id=\"b\"");
+    }
+
+    [Fact]
+    public void Peer_WithSeveralStreams_BecomesActiveAndInactiveOnce()
+    {
+        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        var events = PeerLog.Events(logger, new PeerMetrics(), static () => { });
+        foreach (var channel in Enum.GetValues<PeerChannel>())
+            events.OnConnected!(new MemberId(0xb), channel);
+        foreach (var channel in Enum.GetValues<PeerChannel>())
+            events.OnDisconnected!(new MemberId(0xb), channel, "EOF");
+        _lines.Where(static line => line.StartsWith("peer became", StringComparison.Ordinal)).Should().Equal(
+            "peer became active peer-id=\"b\"", "peer became inactive (message send to peer failed) error=\"EOF\" peer-id=\"b\"");
+    }
+
+    [Fact]
+    public void Leader_WithoutAQuorum()
+    {
+        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        new TraceLog(logger).Emit(new TraceEvent(TraceKind.SteppedDownWithoutQuorum, 7));
+        _lines.Should().Equal("stepped down to follower since quorum is not active detail=\"stepped down: no answer from a majority for one election timeout\" term=7");
+    }
+
+    [Fact]
+    public void FailedProbes_AreLoggedOncePerCause_WhileNoTimePasses()
+    {
+        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        var events = ServiceLog.Events(logger, new StoppedTime());
+        HealthFailure[] failures = [new(HealthCause.Alarm, "NOSPACE"), new(HealthCause.NoLeader, ""), new(HealthCause.Read, "late")];
+        foreach (var failure in failures.Concat(failures))
+            events.OnUnhealthy!(failure, "body");
+        const string Error = "/health error failures=1 output=\"body\" status-code=503";
+        _lines.Should().Equal(
+            "serving /health false due to an alarm alarm=\"NOSPACE\"", Error, "serving /health false; no leader ", Error, "serving /health false; Range fails error=\"late\"", Error);
     }
 
     [Fact]
@@ -84,5 +119,10 @@ public sealed class EtcdLineTests : ILogEventSink
         var slow = member.Process.Errors.Split('\n').Where(line => line.Contains("\"apply request took too long\"", StringComparison.Ordinal)).ToList();
         slow.Should().ContainMatch("""*"put:<key:\"a\" >"*""");
         slow.Should().ContainMatch("""*"key:\"b\" "*""").Which.Should().Contain("\"read-only range \"");
+    }
+
+    private sealed class StoppedTime : TimeProvider
+    {
+        public override long GetTimestamp() => 0;
     }
 }

@@ -70,7 +70,7 @@ public sealed class EverydayStartTests
         member.Process.Signal(ChildProcess.SignalInterrupt);
         await member.Process.WaitForExitAsync(Patience);
         member.Process.ExitCode.Should().Be(0);
-        member.Process.Errors.Should().Contain("closed the member");
+        member.Process.Errors.Should().ContainAll("closed the member", "closed etcd server");
     }
 
     /// <summary>As on etcd: by the first byte of a connection.</summary>

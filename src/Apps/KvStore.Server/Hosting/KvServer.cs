@@ -74,6 +74,7 @@ internal sealed class KvServer : IAsyncDisposable
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
             Top = options.Top,
+            Events = ServiceLog.Events(logger, TimeProvider.System),
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),
             SweepInterval = Timeout.InfiniteTimeSpan,
@@ -131,8 +132,11 @@ internal sealed class KvServer : IAsyncDisposable
         _tracing?.Dispose();
         _stopping.Dispose();
         _reserve?.Dispose();
-        if (_node is not null)
-            _logger.Info("closed the member", ("took", Stopwatch.GetElapsedTime(started)));
+        if (_node is null)
+            return;
+        _logger.Info("closed the member", ("took", Stopwatch.GetElapsedTime(started)));
+        // Scripts made for etcd wait for this line.
+        _logger.Info("closed etcd server", ("name", _options.Name), ("data-dir", _options.DataDirectory));
     }
 
     private async Task StartAsync(CancellationToken stop)

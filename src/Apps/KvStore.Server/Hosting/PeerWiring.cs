@@ -15,11 +15,16 @@ internal static class PeerLog
         {
             metrics.OnConnected(peer, channel);
             logger.Info("established TCP streaming connection with remote peer", ("remote-peer-id", peer.ToString()), ("channel", channel.ToString()));
+            // The control stream stands for the peer, so that this is logged once and not for each stream.
+            if (channel == PeerChannel.Control)
+                logger.Info("peer became active", ("peer-id", peer.ToString()));
         },
         OnDisconnected = (peer, channel, reason) =>
         {
             metrics.OnDisconnected(peer, channel);
             logger.Warn("lost TCP streaming connection with remote peer", ("remote-peer-id", peer.ToString()), ("channel", channel.ToString()), ("error", reason));
+            if (channel == PeerChannel.Control)
+                logger.Warn("peer became inactive (message send to peer failed)", ("peer-id", peer.ToString()), ("error", reason));
         },
         OnUnreachable = (peer, reason) => logger.Warn("failed to reach the peer URL", ("remote-member-id", peer.ToString()), ("error", reason)),
         OnRefused = (remote, from, reason) => logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason)),

@@ -17,8 +17,8 @@ internal sealed class ClusterLog(ILogger logger)
         if (_last is { } last)
         {
             LogMembers(last.Members, facts.Members);
-            if (facts.IsAuthEnabled != last.IsAuthEnabled)
-                logger.Info(facts.IsAuthEnabled ? "enabled authentication" : "disabled authentication");
+            if (facts.Auth != last.Auth)
+                AuthLog.Write(logger, last.Auth, facts.Auth);
         }
         else
         {

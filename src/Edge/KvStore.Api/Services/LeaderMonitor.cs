@@ -60,6 +60,19 @@ public sealed class LeaderMonitor : IDisposable
         return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, leaderLost);
     }
 
+    /// <summary>Waits for the task. False if the next leader is overdue first, which is checked once per tick.</summary>
+    internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
+    {
+        using var ticks = new PeriodicTimer(_options.TickInterval, _options.Time);
+        while (await Task.WhenAny(task, ticks.WaitForNextTickAsync().AsTask()).ConfigureAwait(false) != task)
+        {
+            if (!HasLeaderSoon)
+                return false;
+        }
+
+        return true;
+    }
+
     public void Dispose()
     {
         _timer?.Dispose();

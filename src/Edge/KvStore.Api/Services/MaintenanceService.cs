@@ -75,6 +75,7 @@ internal sealed class MaintenanceService(IKvNode node, NodeCalls calls, QuotaGua
         try
         {
             (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+            options.Events.OnDefragmentStarted?.Invoke();
             (await calls.AskAsync(call, NodeRequest.AwaitSweep).ConfigureAwait(false)).OrThrow();
             (await calls.MergeStoreAsync(call).ConfigureAwait(false)).OrThrow();
             return new DefragmentResponse();

@@ -27,7 +27,11 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot would look complete.
             var image = SnapshotImage.Of(copy.Store!, () => !call.CancellationToken.IsCancellationRequested) ?? throw new OperationCanceledException();
             options.Audit?.OnRead(call, Revision.Zero);
+            // As in etcd, the size is that of the database file, without the checksum.
+            var bytes = image.TotalBytes - SnapshotImage.SumBytes;
+            options.Events.OnSnapshotStarted?.Invoke(bytes);
             await SendAsync(call, image, responses).ConfigureAwait(false);
+            options.Events.OnSnapshotSent?.Invoke(bytes, options.Time.GetElapsedTime(started));
         }
         finally
         {

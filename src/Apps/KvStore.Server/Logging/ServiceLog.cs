@@ -1,0 +1,45 @@
+using KvStore.Api;
+using KvStore.Grpc.Server;
+using Microsoft.AspNetCore.Http;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Logs the events of the services. The log lines are etcd's, because alerts search for them.</summary>
+internal static class ServiceLog
+{
+    public static ServiceEvents Events(ILogger logger, TimeProvider time)
+    {
+        // Anyone who reaches the port can send probes. Each cause has its own limit, so that a new cause is logged at once.
+        var throttles = Enum.GetValues<HealthCause>().ToDictionary(static cause => cause, _ => new LogThrottle(time));
+        return new ServiceEvents
+        {
+            OnUnhealthy = (failure, body) =>
+            {
+                if (throttles[failure.Cause].IsToBeTold(out var failures))
+                    LogUnhealthy(logger, failure, body, failures);
+            },
+            OnDefragmentStarted = () => logger.Info("starting defragment"),
+            OnSnapshotStarted = bytes => logger.Info("sending database snapshot to client", ("total-bytes", bytes)),
+            OnSnapshotSent = (bytes, took) => logger.Info("successfully sent database snapshot to client", ("total-bytes", bytes), ("took", took)),
+        };
+    }
+
+    private static void LogUnhealthy(ILogger logger, HealthFailure failure, string body, long failures)
+    {
+        switch (failure.Cause)
+        {
+            case HealthCause.Alarm:
+                logger.Warn("serving /health false due to an alarm", ("alarm", failure.Detail));
+                break;
+            case HealthCause.NoLeader:
+                logger.Warn("serving /health false; no leader");
+                break;
+            case HealthCause.Read:
+                logger.Warn("serving /health false; Range fails", ("error", failure.Detail));
+                break;
+        }
+
+        logger.Warn("/health error", ("output", body), ("status-code", StatusCodes.Status503ServiceUnavailable), ("failures", failures));
+    }
+}

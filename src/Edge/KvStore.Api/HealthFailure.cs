@@ -1,0 +1,25 @@
+namespace KvStore.Api;
+
+/// <summary>Why /health fails.</summary>
+/// <param name="Cause">The check that failed.</param>
+/// <param name="Detail">The name of the alarm, or the error of the read. Empty if there is no leader.</param>
+public sealed record HealthFailure(HealthCause Cause, string Detail)
+{
+    internal static HealthFailure NoLeader { get; } = new(HealthCause.NoLeader, "");
+
+    /// <summary>etcd's text for the field "reason".</summary>
+    internal string Reason => Cause switch
+    {
+        HealthCause.Alarm => "ALARM " + Detail,
+        HealthCause.NoLeader => "RAFT NO LEADER",
+        _ => "RANGE ERROR:" + Detail,
+    };
+}
+
+/// <summary>The checks of /health, in their order.</summary>
+public enum HealthCause
+{
+    Alarm,
+    NoLeader,
+    Read,
+}
