@@ -74,6 +74,9 @@ public sealed class MetricsTests
                     $"{path} {body}: {sample} moved by {moved}, not by {by}");
             }
         }
+
+        foreach (var message in new[] { "starting defragment", "sending database snapshot to client", "successfully sent database snapshot to client" })
+            await member.UntilLoggedAsync($"\"msg\":\"{message}\"");
     }
 
     /// <summary>Those that show a state or need time: a watch, a compaction, a lease that ends, the process.</summary>
@@ -94,6 +97,10 @@ public sealed class MetricsTests
         page.Samples.Should().Contain(sample => sample.StartsWith("etcd_server_go_version{server_go_version=\".NET ", StringComparison.Ordinal));
         foreach (var positive in new[] { "process_resident_memory_bytes", "process_virtual_memory_bytes", "etcd_mvcc_db_open_read_transactions", "process_cpu_seconds_total", "process_start_time_seconds", "process_open_fds", "process_max_fds", "os_fd_used", "os_fd_limit", "etcd_mvcc_db_total_size_in_bytes" })
             page[positive].Should().BeGreaterThan(0, positive);
+        page["process_virtual_memory_max_bytes"].Should().BeGreaterThanOrEqualTo(page["process_virtual_memory_bytes"]);
+        var later = await MetricsPage.ReadAsync(http, member);
+        foreach (var traffic in new[] { "process_network_receive_bytes_total", "process_network_transmit_bytes_total" })
+            later[traffic].Should().BeGreaterThan(page[traffic], traffic);
         await UntilAsync(http, member, current => current.Samples.Any(sample => sample == "etcd_cluster_version{cluster_version=\"3.7\"}"));
 
         using var watch = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{member.Endpoint}/v3/watch")) { Content = new StringContent("""{"create_request":{"key":"YQ=="}}{"progress_request":{}}""") };
@@ -145,6 +152,9 @@ public sealed class MetricsTests
             await UntilAsync(http, members[0], page => page["etcd_server_proposals_pending"] == 1);
             using var unwell = await http.GetAsync(new Uri($"http://{members[0].Endpoint}/health"));
             unwell.StatusCode.Should().Be(System.Net.HttpStatusCode.ServiceUnavailable);
+            (await unwell.Content.ReadAsStringAsync()).Should().Contain("RAFT NO LEADER");
+            foreach (var message in new[] { "serving /health false; no leader", "/health error", "peer became inactive (message send to peer failed)" })
+                await members[0].UntilLoggedAsync($"\"msg\":\"{message}\"");
             await ActAsync(http, members[0], "/v3/kv/range", """{"key":"YQ=="}""");
             await put;
             await UntilAsync(http, members[0], page => page["etcd_server_proposals_failed_total"] == 1 && page["etcd_server_proposals_pending"] == 0

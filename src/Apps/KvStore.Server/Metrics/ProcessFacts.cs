@@ -10,22 +10,18 @@ internal static class ProcessFacts
     public static double OpenDescriptors => Directory.Exists("/proc/self/fd") ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
 
     /// <summary>The soft limit of open files. Zero: unknown or unlimited.</summary>
-    public static double DescriptorLimit
-    {
-        get
-        {
-            const string Limits = "/proc/self/limits", Row = "Max open files";
-            var row = File.Exists(Limits) ? File.ReadLines(Limits).FirstOrDefault(line => line.StartsWith(Row, StringComparison.Ordinal)) : null;
-            var soft = row?[Row.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries).FirstOrDefault();
-            return double.TryParse(soft, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) ? limit : 0;
-        }
-    }
+    public static double DescriptorLimit => SoftLimit("Max open files") ?? 0;
 
     public static void WriteTo(PrometheusText text)
     {
         using var process = Process.GetCurrentProcess();
         text.Only("process_resident_memory_bytes", process.WorkingSet64);
         text.Only("process_virtual_memory_bytes", process.VirtualMemorySize64);
+        // As in etcd, no limit is shown as the largest 64-bit number.
+        text.Only("process_virtual_memory_max_bytes", SoftLimit("Max address space") ?? ulong.MaxValue);
+        var traffic = Rows("/proc/self/net/netstat", "IpExt:");
+        text.Only("process_network_receive_bytes_total", Column(traffic, "InOctets"));
+        text.Only("process_network_transmit_bytes_total", Column(traffic, "OutOctets"));
         text.Only("process_cpu_seconds_total", process.TotalProcessorTime.TotalSeconds);
         text.Only("process_start_time_seconds", new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0);
         var (used, limit) = (OpenDescriptors, DescriptorLimit);
@@ -34,4 +30,27 @@ internal static class ProcessFacts
         text.Only("os_fd_used", used);
         text.Only("os_fd_limit", limit);
     }
+
+    /// <summary>Null: unknown or unlimited.</summary>
+    private static double? SoftLimit(string name) => Rows("/proc/self/limits", name) is [[var soft, ..], ..] ? Number(soft) : null;
+
+    /// <summary>The first row has the names, and the second one the values. Zero: unknown.</summary>
+    private static double Column(string[][] rows, string name) =>
+        rows is [var names, var values] ? Number(values.ElementAtOrDefault(Array.IndexOf(names, name))) ?? 0 : 0;
+
+    /// <summary>The words after the title, for each line that begins with it. Empty if the system does not have or hides the file.</summary>
+    private static string[][] Rows(string path, string title)
+    {
+        try
+        {
+            return [.. File.ReadLines(path).Where(line => line.StartsWith(title, StringComparison.Ordinal))
+                .Select(line => line[title.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries))];
+        }
+        catch (Exception hidden) when (hidden is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException)
+        {
+            return [];
+        }
+    }
+
+    private static double? Number(string? text) => double.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 }

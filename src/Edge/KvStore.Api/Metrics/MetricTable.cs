@@ -13,13 +13,13 @@ public static class MetricTable
         new("grpc_server_msg_sent_total", Counter, "Response messages sent."),
         new("grpc_server_handling_seconds", MetricKind.Histogram, "Duration of calls. Only with --metrics extensive."),
 
-        new("etcd_server_has_leader", Gauge, "1 if the member knows a leader, else 0."),
-        new("etcd_server_is_leader", Gauge, "1 if this member is the leader, else 0."),
-        new("etcd_server_is_learner", Gauge, "1 if this member is a learner, else 0."),
+        new("etcd_server_has_leader", Gauge, "Is 1 if the member knows a leader, else 0."),
+        new("etcd_server_is_leader", Gauge, "Is 1 if this member is the leader, else 0."),
+        new("etcd_server_is_learner", Gauge, "Is 1 if this member is a learner, else 0."),
         new("etcd_server_id", Gauge, "Always 1; the label is the member ID."),
         new("etcd_server_version", Gauge, "Always 1; the label is the API version of this server."),
         new("etcd_server_go_version", Gauge, "Always 1; the label is the runtime version of this server."),
-        new("etcd_server_leader_changes_seen_total", Counter, "Leader changes seen by this member."),
+        new("etcd_server_leader_changes_seen_total", Counter, "New leaders seen by this member, including the first one after its start."),
         new("etcd_server_learner_promote_successes", Counter, "Learners promoted through this member."),
         new("etcd_server_proposals_committed_total", Gauge, "Entries committed."),
         new("etcd_server_proposals_applied_total", Gauge, "Entries applied."),
@@ -30,7 +30,7 @@ public static class MetricTable
         new("etcd_server_heartbeat_send_failures_total", Counter, "Heartbeats that this leader sent late."),
         new("etcd_server_learner_promote_failures", Counter, "Learners that could not be promoted, by reason."),
         new("etcd_server_snapshot_apply_in_progress_total", Gauge, "Received snapshots that are not installed yet."),
-        new("etcd_server_feature_enabled", Gauge, "1 if the feature gate is enabled, else 0."),
+        new("etcd_server_feature_enabled", Gauge, "Is 1 if the feature gate is enabled, else 0."),
         new("etcd_server_apply_duration_seconds", MetricKind.Histogram, "Time to apply a command, by type of command."),
         new("etcd_server_range_duration_seconds", MetricKind.Histogram, "Duration of range requests."),
         new("etcd_server_request_duration_seconds", MetricKind.Histogram, "Duration of calls to the KV service."),
@@ -42,7 +42,7 @@ public static class MetricTable
         new("etcd_server_healthcheck", Gauge, "Last result of each check of /livez and /readyz."),
         new("etcd_server_healthchecks_total", Counter, "Results of checks of /livez and /readyz."),
         new("etcd_cluster_version", Gauge, "Always 1; the label is the version that all members support."),
-        new("etcd_debugging_server_alarms", Gauge, "1 for each active alarm."),
+        new("etcd_debugging_server_alarms", Gauge, "Is 1 for each active alarm."),
         new("etcd_debugging_server_lease_expired_total", Counter, "Leases that expired."),
         new("etcd_debugging_auth_revision", Gauge, "Revision of the users and roles."),
 
@@ -103,8 +103,8 @@ public static class MetricTable
         new("etcd_network_server_stream_failures_total", Counter, "Client streams that ended because of an invalid message."),
         new("etcd_network_client_grpc_received_bytes_total", Counter, "Bytes of requests received from clients."),
         new("etcd_network_client_grpc_sent_bytes_total", Counter, "Bytes of responses sent to clients."),
-        new("etcd_network_known_peers", Gauge, "1 for each member, 0 for each removed member."),
-        new("etcd_network_active_peers", Gauge, "1 for each other member that is connected."),
+        new("etcd_network_known_peers", Gauge, "Is 1 for each member, 0 for each removed member."),
+        new("etcd_network_active_peers", Gauge, "Is 1 for each other member that is connected."),
         new("etcd_network_disconnected_peers_total", Counter, "Lost connections to a member."),
         new("etcd_network_peer_sent_bytes_total", Counter, "Bytes sent to a member."),
         new("etcd_network_peer_received_bytes_total", Counter, "Bytes received from a member."),
@@ -127,6 +127,9 @@ public static class MetricTable
         new("os_fd_limit", Gauge, "Maximum number of open file descriptors."),
         new("process_resident_memory_bytes", Gauge, "Resident memory in bytes."),
         new("process_virtual_memory_bytes", Gauge, "Virtual memory in bytes."),
+        new("process_virtual_memory_max_bytes", Gauge, "Maximum virtual memory in bytes."),
+        new("process_network_receive_bytes_total", Counter, "Bytes received over IPv4 by all processes of this network namespace."),
+        new("process_network_transmit_bytes_total", Counter, "Bytes sent over IPv4 by all processes of this network namespace."),
         new("process_cpu_seconds_total", Counter, "Processor time used, in seconds."),
         new("process_start_time_seconds", Gauge, "Unix time at which the process started."),
         new("process_open_fds", Gauge, "Open file descriptors."),
@@ -154,7 +157,7 @@ public static class MetricTable
         new("kvstore_audit_lines_dropped_total", Counter, "Lines of the audit log that were dropped because its queue was full."),
         new("kvstore_audit_calls_refused_total", Counter, "Calls that were refused because the audit log was behind."),
         new("kvstore_audit_queued_bytes", Gauge, "Size of the lines that wait for the audit log."),
-        new("kvstore_audit_behind", Gauge, "1 while the audit log cannot be written or is too slow, otherwise 0."),
+        new("kvstore_audit_behind", Gauge, "Is 1 while the audit log cannot be written or is too slow, otherwise 0."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];
@@ -167,7 +170,7 @@ public static class MetricTable
 /// <summary>One metric family of /metrics.</summary>
 /// <param name="Name">etcd's name if etcd has the same metric.</param>
 /// <param name="Kind">etcd's type, even if it is unusual: some of its gauges are named `_total`.</param>
-/// <param name="Help">The help line for people who read /metrics.</param>
+/// <param name="Help">The help line for people who read /metrics. It must not begin with a digit, or a search for "NAME 1" would match it.</param>
 public sealed record Metric(string Name, MetricKind Kind, string Help);
 
 /// <summary>Prometheus' types of metrics.</summary>
