@@ -6,15 +6,20 @@ namespace KvStore.Ctl;
 /// <summary>Reads and writes numbers and durations as Go does, with its error texts.</summary>
 internal static class GoNumbers
 {
+    /// <summary>pflag's radix for all integers: 0x10, 0o20, 020, 0b10000 and 1_6 are 16.</summary>
+    public const int RadixOfPrefix = 0;
+
     private const decimal SecondsMax = 9_223_372_036.854775807m; // time.Duration: nanoseconds of 63 bits
 
-    /// <summary>Go's strconv.ParseInt(text, 16 or 10, 64), with its error text.</summary>
+    /// <summary>Go's strconv.ParseInt(text, 16, 10 or 0, 64), with its error text.</summary>
     public static bool TryParseInt64(string text, int radix, out long value, out string error)
     {
         value = 0;
         error = "";
         var digits = text.Length > 0 && text[0] is '+' or '-' ? text.AsSpan(1) : text;
         var negative = text.StartsWith('-');
+        if (radix == RadixOfPrefix)
+            digits = PlainDigits(digits, out radix);
         if (digits.IsEmpty)
             return Fail(text, "invalid syntax", out error);
         var magnitude = 0UL;
@@ -33,11 +38,11 @@ internal static class GoNumbers
         return true;
     }
 
-    /// <summary>Go's strconv.ParseUint(text, 10, 64), but only up to the maximum of a signed number.</summary>
+    /// <summary>Go's strconv.ParseUint(text, 0, 64), but only up to the maximum of a signed number.</summary>
     public static bool TryParseUnsigned(string text, out long value, out string error)
     {
         (value, error) = (0, "");
-        if (text.Length > 0 && text[0] is not ('+' or '-') && TryParseInt64(text, 10, out value, out error))
+        if (text.Length > 0 && text[0] is not ('+' or '-') && TryParseInt64(text, RadixOfPrefix, out value, out error))
             return true;
         error = error.EndsWith("range", StringComparison.Ordinal) ? error.Replace("ParseInt", "ParseUint", StringComparison.Ordinal)
             : $"strconv.ParseUint: parsing {GoText.Quote(text)}: invalid syntax";
@@ -122,6 +127,20 @@ internal static class GoNumbers
             ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {units[exponent]}")
             // Go rounds halves to the even number.
             : string.Create(CultureInfo.InvariantCulture, $"{Math.Round(value, MidpointRounding.ToEven):0} {units[exponent]}");
+    }
+
+    /// <summary>The digits without prefix and underscores. Empty if an underscore is not between two digits, or between the prefix and a digit.</summary>
+    private static string PlainDigits(ReadOnlySpan<char> number, out int radix)
+    {
+        (radix, var prefixLength) = number switch
+        {
+            ['0', 'x' or 'X', ..] => (16, 2),
+            ['0', 'o' or 'O', ..] => (8, 2),
+            ['0', 'b' or 'B', ..] => (2, 2),
+            ['0', ..] => (8, 0),
+            _ => (10, 0),
+        };
+        return number is ['_', ..] or [.., '_'] || number.Contains("__", StringComparison.Ordinal) ? "" : number[prefixLength..].ToString().Replace("_", "", StringComparison.Ordinal);
     }
 
     private static bool Fail(string text, string reason, out string error)

@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Grpc;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -7,6 +8,7 @@ internal static class Program
 {
     public static async Task<int> Main(string[] arguments)
     {
+        ProcessSignals.IgnoreHarmless();
         using var interruption = new Interruption();
         // With Latin1, one char is one byte (GoText). Byte-order mark detection is off, because a value may begin with such bytes.
         var output = new StreamWriter(Open(OutputDescriptor.Output, interruption), Encoding.Latin1);
@@ -18,7 +20,8 @@ internal static class Program
             TypedName = ProgramName.Typed,
             Input = input,
             Output = output,
-            Errors = errors,
+            // Warnings, traces and the progress line come from different threads.
+            Errors = TextWriter.Synchronized(errors),
             HasTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Errors) : !Console.IsErrorRedirected,
             PrintsToTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Output) : !Console.IsOutputRedirected,
             Variables = GivenBytes.Variables(),
@@ -82,7 +85,7 @@ internal static class Program
             environment.ListenForSignals(command);
             // etcdutl reads no environment variables.
             if (ProgramName.Current != ProgramName.OfflineTool)
-                line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables);
+                line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             var discovered = command.NeedsCluster ? await MeetClusterAsync(line, environment, stopping).ConfigureAwait(false) : null;
             using var call = new Invocation { Line = line, Environment = environment, Stopping = stopping, Discovered = discovered };
             await command.Run(call).ConfigureAwait(false);

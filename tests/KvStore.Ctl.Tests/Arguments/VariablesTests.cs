@@ -41,6 +41,50 @@ public sealed class VariablesTests
         run.Errors.Should().NotContain("secret");
     }
 
+    [Theory]
+    [InlineData("\"http://a:1\"", "http://a:1")]
+    [InlineData("'a:1,b:2'\r", "a:1|b:2")]
+    [InlineData("\"a:1\",\"b:2\"", "a:1|b:2")]
+    [InlineData("\"\"\r", "127.0.0.1:2379")]
+    public void Endpoints_FromAnEnvFile_AreCleaned(string written, string expected) =>
+        string.Join('|', Read("ETCDCTL_ENDPOINTS", written, TextWriter.Null).GetRequiredValue(GlobalFlags.Endpoints)).Should().Be(expected);
+
+    [Theory]
+    [InlineData("KVCTL_WRITE_OUT", "--write-out", "\"json\"\r", "json")]
+    [InlineData("KVCTL_CACERT", "--cacert", "voil\u00c3\u00a0\r", "voil\u00c3\u00a0")]
+    [InlineData("KVCTL_USER", "--user", "'a:b'\r", "'a:b'\r")]
+    [InlineData("KVCTL_PASSWORD", "--password", " \"b\" ", " \"b\" ")]
+    public void Text_FromAnEnvFile_IsCleanedUnlessItIsAUserOrAPassword(string name, string flag, string written, string expected) =>
+        Read(name, written, TextWriter.Null).GetRequiredValue<string>(flag).Should().Be(expected);
+
+    [Fact]
+    public void Path_ThatExistsAsWritten_IsNotCleaned()
+    {
+        using var folder = new Testing.TestFolder();
+        File.WriteAllText(folder.Combine("ca "), "");
+        Read("KVCTL_CACERT", folder.Combine("ca "), TextWriter.Null).GetRequiredValue<string>("--cacert").Should().Be(folder.Combine("ca "));
+    }
+
+    [Theory]
+    [InlineData("ETCDCTL_DEBUG", "--debug", "no")]
+    [InlineData("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "--insecure-skip-tls-verify", "yes")]
+    [InlineData("ETCDCTL_INSECURE_TRANSPORT", "--insecure-transport", "no")]
+    public void InvalidBoolean_IsFalse_WithAWarning(string name, string flag, string written)
+    {
+        using var errors = new StringWriter();
+        Read(name, written, errors).GetValue<bool>(flag).Should().BeFalse();
+        JsonDocument.Parse(errors.ToString()).RootElement.GetProperty("msg").GetString().Should().Be($"invalid value of {name}; using false");
+    }
+
+    [Fact]
+    public void InvalidDuration_KeepsTheDefault_WithAWarning()
+    {
+        using var errors = new StringWriter();
+        var line = Read("ETCDCTL_COMMAND_TIMEOUT", "7", errors);
+        (line.IsGiven("--command-timeout"), GlobalFlags.CommandTimeout(line)).Should().Be((false, TimeSpan.FromSeconds(5)));
+        errors.ToString().Should().ContainAll("invalid value of ETCDCTL_COMMAND_TIMEOUT; using the default", "missing unit");
+    }
+
     [Fact]
     public async Task Options_ListsEveryGlobalFlag()
     {
@@ -52,6 +96,9 @@ public sealed class VariablesTests
         lines.Should().Contain("  -d, --discovery-srv string         domain name to query for SRV records describing cluster endpoints");
         lines.Should().Contain("      --command-timeout duration     timeout for short running command (excluding dial timeout) (default 5s)");
     }
+
+    private static System.CommandLine.ParseResult Read(string name, string written, TextWriter errors) =>
+        Variables.AddTo(CommandLine.Parse(CommandTree.Root, ["get", "a"]), CommandTree.Root, ["get", "a"], new Dictionary<string, string> { [name] = written }, errors);
 
     private static string? Warned(string line)
     {

@@ -44,6 +44,17 @@ public sealed class LockSignalTests(OneMember member)
         (holder.ExitCode, await IsHeldAsync()).Should().Be((7, false));
     }
 
+    /// <summary>Method: the program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the C library.</summary>
+    [Fact]
+    public async Task SignalsThatGoIgnores_DoNotEndTheHolder_AndItsProgramDoesNotIgnoreThem()
+    {
+        const string Program = "for signal in USR1 USR2 ALRM; do kill -$signal $PPID; done; grep SigIgn /proc/$$/status";
+        var result = await ChildProcess.RunAsync(
+            "env", ["--default-signal", Checkout.Ctl, "--endpoints", member.Endpoint, "--command-timeout=1m", "lock", _name, "--ttl=600", "--", "sh", "-c", Program]);
+        (result.ExitCode, result.Errors).Should().Be((0, ""));
+        (Convert.ToUInt64(result.Output["SigIgn:".Length..].Trim(), 16) & int.MaxValue).Should().Be(0);
+    }
+
     [Theory]
     [InlineData("TERM")]
     [InlineData("KILL")]

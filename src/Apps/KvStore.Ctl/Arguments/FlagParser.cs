@@ -22,7 +22,7 @@ internal static class Flag
     }
 
     public static Option<long> Integer(string name, string standard, string usage) =>
-        Of(name, standard, usage, letter: null, static (string text, out long value, out string error) => GoNumbers.TryParseInt64(text, 10, out value, out error));
+        Of(name, standard, usage, letter: null, static (string text, out long value, out string error) => GoNumbers.TryParseInt64(text, GoNumbers.RadixOfPrefix, out value, out error));
 
     public static Option<long> Unsigned(string name, string standard, string usage) => Of<long>(name, standard, usage, letter: null, GoNumbers.TryParseUnsigned);
 
@@ -34,7 +34,8 @@ internal static class Flag
     public static Option<string[]> TextList(string name, string standard, string usage)
     {
         var flag = Of<string[]>(name, standard, usage, letter: null, TryList);
-        flag.CustomParser = static given => Split(string.Join(',', given.Tokens));
+        // pflag reads a list as CSV, so each value may be in quotation marks.
+        flag.CustomParser = static given => Array.ConvertAll(Split(string.Join(',', given.Tokens)), static value => value.Trim('"'));
         return flag;
     }
 

@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Text.Encodings.Web;
-using System.Text.Json;
-
 namespace KvStore.Ctl;
 
 /// <summary>
@@ -16,25 +12,43 @@ internal static class Variables
     private static readonly string[] Others = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
 
     /// <summary>Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.</summary>
-    public static ParseResult AddTo(ParseResult line, Command root, IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables)
+    public static ParseResult AddTo(ParseResult line, Command root, IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables, TextWriter errors)
     {
         foreach (var flag in GlobalFlags.All.Where(flag => !line.IsGiven(flag.Name)).ToList())
         {
-            var name = Prefixes.Select(prefix => prefix + SuffixOf(flag)).FirstOrDefault(name => variables.GetValueOrDefault(name) is { Length: > 0 });
+            var name = Prefixes.Select(prefix => prefix + SuffixOf(flag)).FirstOrDefault(name => variables.TryGetValue(name, out var written) && Clean(flag, written).Length > 0);
             if (name is null)
                 continue;
-            try
+            List<string> extended = [$"{flag.Name}={Clean(flag, variables[name])}", .. words];
+            var read = CommandLine.Read(root, extended, out var refused);
+            if (refused is not null)
             {
-                words = [$"{flag.Name}={variables[name]}", .. words];
-                line = CommandLine.Parse(root, words);
+                // etcdctl ignores the error, and pflag leaves a boolean false. Its default would be unsafe: INSECURE_TRANSPORT=no must not send clear text.
+                errors.Write(WarningLine.Of($"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}", "error", GoText.ToShown(refused.Message)));
+                errors.Flush();
+                if (flag is not Option<bool>)
+                    continue;
+                extended[0] = $"{flag.Name}=false";
+                read = CommandLine.Parse(root, extended);
             }
-            catch (CtlException refused)
-            {
-                throw new CtlException(ExitCode.Error, $"{refused.Message} (from {name})");
-            }
+
+            (line, words) = (read, extended);
         }
 
         return line;
+    }
+
+    /// <summary>
+    /// Removes the quotation marks that `docker --env-file` keeps, and the carriage returns that editors on Windows add. These characters may be part of
+    /// a user's name, a password or the name of an existing file, so those stay as they are.
+    /// </summary>
+    private static string Clean(Option flag, string written)
+    {
+        var value = GoText.Trim(written);
+        if (value is ['"', .., '"'] or ['\'', .., '\''])
+            value = value[1..^1];
+        var isMeant = flag.Name is "--user" or "--password" || (flag.Name is "--cacert" or "--cert" or "--key" && value != written && File.Exists(GoText.ToShown(written)));
+        return isMeant ? written : value;
     }
 
     /// <summary>Warns of variables that have one of the prefixes but match no flag, in the form of etcdctl's log.</summary>
@@ -49,15 +63,7 @@ internal static class Variables
 
         unknown.Sort(StringComparer.Ordinal);
         foreach (var name in unknown)
-            Warn(GoText.ToShown($"{name}={variables[name]}"), errors);
-    }
-
-    // A separate method, so that .NET loads the JSON assembly only if there is a warning.
-    private static void Warn(string variable, TextWriter errors)
-    {
-        var time = DateTimeOffset.UtcNow.ToString("yyyy-MM-ddTHH:mm:ss.ffffffZ", CultureInfo.InvariantCulture);
-        var shown = JsonEncodedText.Encode(variable, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
-        errors.Write(GoText.Of($"{{\"level\":\"warn\",\"ts\":\"{time}\",\"logger\":\"kvctl\",\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"{shown}\"}}\n"));
+            errors.Write(WarningLine.Of("unrecognized environment variable", "environment-variable", GoText.ToShown($"{name}={variables[name]}")));
     }
 
     /// <summary>For `--debug`: shows the value of each global flag as an environment variable.</summary>

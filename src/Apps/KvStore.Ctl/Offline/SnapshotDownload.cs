@@ -30,6 +30,12 @@ internal sealed class SnapshotDownload
             File.Move(part, target, overwrite: true);
             return version;
         }
+        catch (ArgumentOutOfRangeException tooLarge)
+        {
+            // .NET throws this for EFBIG: the file reached the limit of `ulimit -f` or of the file system.
+            File.Delete(part);
+            throw new IOException($"write {part}: file too large", tooLarge);
+        }
         catch
         {
             File.Delete(part);

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -58,9 +59,11 @@ internal static class ChildProgram
         _ = ActionsInit(actions);
         try
         {
-            // .NET ignores SIGPIPE, and a child would inherit that: `yes | head` would never end.
+            // A child would inherit the signals that we ignore, and SIGPIPE, which .NET ignores: `yes | head` would never end.
             _ = EmptySignals(signals);
             _ = AddSignal(signals, BrokenPipe);
+            foreach (var signal in ProcessSignals.Harmless)
+                _ = AddSignal(signals, signal);
             _ = SetSignalDefaults(attributes, signals);
             _ = SetFlags(attributes, SetDefaultSignals);
             if (!hasInput)
