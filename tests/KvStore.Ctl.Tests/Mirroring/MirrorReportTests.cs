@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
@@ -30,6 +32,33 @@ public sealed class MirrorReportTests(OneMember member)
 
         await stopping.CancelAsync();
         await Awaiting(() => mirroring).Should().ThrowAsync<OperationCanceledException>();
+    }
+
+    [Theory]
+    [InlineData("source", "any/")]
+    [InlineData("destination", "no-keys/")]
+    [InlineData("destination", "waiting/")]
+    public async Task Cluster_ThatIsDown_IsReportedAgainAndAgain(string role, string prefix)
+    {
+        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "waiting/a", "1")).Should().Be(0);
+        using var notListening = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        notListening.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        var down = notListening.LocalEndPoint!.ToString()!;
+        var (source, destination) = role == "source" ? (down, member.Endpoint) : (member.Endpoint, down);
+        using var printed = new Printed();
+        using var stopping = new CancellationTokenSource();
+        var environment = new CtlRun { Time = new HurriedTime() }.Environment with { Errors = printed };
+        var mirroring = Ctl.Program.RunAsync(["--endpoints", source, "--dial-timeout=1m", "make-mirror", destination, "--prefix", prefix], environment, stopping.Token);
+        for (var (lines, reports) = (0, 0); reports < 2; lines++)
+        {
+            var line = await printed.NextAsync();
+            lines.Should().BeLessThan(200, "the cause is missing in {0}", line);
+            if (line.Contains($"cannot reach the {role}", StringComparison.Ordinal) && line.Contains($"{down}: connect: connection refused", StringComparison.Ordinal))
+                reports++;
+        }
+
+        await stopping.CancelAsync();
+        (await mirroring).Should().Be(ExitCode.Interrupted);
     }
 
     /// <summary>Each text written, as it comes.</summary>

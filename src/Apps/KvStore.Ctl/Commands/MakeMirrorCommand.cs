@@ -14,6 +14,9 @@ internal static class MakeMirrorCommand
     /// <summary>How often to print the number of mirrored keys, as in etcdctl.</summary>
     private static readonly TimeSpan ReportEvery = TimeSpan.FromSeconds(30);
 
+    /// <summary>A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an election.</summary>
+    private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(5);
+
     public static Command Definition { get; } = new CtlCommand("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
     {
         Flags = () =>
@@ -42,7 +45,10 @@ internal static class MakeMirrorCommand
         using var destination = new KvClient(DestinationOf(call));
         var mirror = new Mirror(call.Client, destination, plan);
         using var reporting = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
-        var report = ReportAsync(call, mirror, reporting.Token);
+        var report = Task.WhenAll(
+            ReportAsync(call, mirror, reporting.Token),
+            ReportOutagesAsync(call, mirror, "source", call.Client, plan.Prefix, reporting.Token),
+            ReportOutagesAsync(call, mirror, "destination", destination, plan.DestinationPrefix, reporting.Token));
         try
         {
             await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () => $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}").ConfigureAwait(false);
@@ -95,6 +101,52 @@ internal static class MakeMirrorCommand
         catch (OperationCanceledException)
         {
             // the mirror was stopped
+        }
+    }
+
+    /// <summary>
+    /// The mirror's own calls wait for a cluster without a limit, and it makes none while the source has no changes. So a separate read checks the
+    /// cluster at the start, and after each period in which nothing was copied.
+    /// </summary>
+    private static async Task ReportOutagesAsync(Invocation call, Mirror mirror, string role, KvClient cluster, ByteString prefix, CancellationToken ended)
+    {
+        using var timer = new PeriodicTimer(ReportEvery, call.Environment.Time);
+        try
+        {
+            var total = 0L;
+            do
+            {
+                if (total == mirror.Total && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended).ConfigureAwait(false) is { } cause)
+                    await call.Progress.InsertAsync(WarningLine.Of($"cannot reach the {role}; still trying", "error", cause)).ConfigureAwait(false);
+                total = mirror.Total;
+            }
+            while (await timer.WaitForNextTickAsync(ended).ConfigureAwait(false));
+        }
+        catch (OperationCanceledException)
+        {
+            // the mirror was stopped
+        }
+    }
+
+    /// <summary>Why the cluster does not answer. Null if it does, even with a refusal: the mirror's user may have no permission to read.</summary>
+    private static async Task<string?> OutageOfAsync(KvClient cluster, ByteString prefix, TimeProvider time, CancellationToken ended)
+    {
+        using var patience = new CancellationTokenSource(AnswerTimeMax, time);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, ended);
+        try
+        {
+            await cluster.Kv.RangeAsync(new RangeRequest { Key = KeyRange.Prefix(prefix.ToByteArray()).Key, CountOnly = true }, limit.Token).ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception failed) when (failed is OperationCanceledException or GrpcException)
+        {
+            ended.ThrowIfCancellationRequested();
+            return failed switch
+            {
+                GrpcException refused => refused.Code == StatusCode.Unavailable || refused.IsOfLogIn ? refused.Message : null,
+                { InnerException: GrpcException { Detail: { } detail } } => detail,
+                _ => "no answer",
+            };
         }
     }
 }

@@ -38,6 +38,9 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         return await work.ConfigureAwait(false);
     }
 
+    /// <summary>Writes a whole line in place of the progress, which comes back below it.</summary>
+    public Task InsertAsync(string line) => WriteAsync(hasTerminal ? Wiped + line : line);
+
     /// <summary>"  12 / 60 [======>                       ] 20 %".</summary>
     public static string Bar(long done, long total)
     {
