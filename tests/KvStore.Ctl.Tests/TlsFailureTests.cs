@@ -48,6 +48,21 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         member.Server.Process.Errors.Should().MatchRegex("rejected connection on client endpoint.*clear text to a TLS port and must use https://");
     }
 
+    /// <summary>Method: a member of its own, which no other client reaches. The line about a second client shows that the log is complete.</summary>
+    [Fact]
+    public async Task Client_WithAForeignCertificate_SendsNoClearText()
+    {
+        await using var own = new TlsMember();
+        await own.InitializeAsync();
+        await TestCertificates.MakeAsync(own.Folder.Combine("other"), "client", "stranger");
+        string[] get = ["--endpoints", "https://" + own.Server.Endpoint, "--cacert", own.Folder.Combine("ca.crt"), "--dial-timeout=1m", "--command-timeout=1m", "--debug", "get", "k"];
+        using (var client = ChildProcess.Start(Checkout.Ctl, [.. get, "--cert", own.Folder.Combine("other/stranger.crt"), "--key", own.Folder.Combine("other/stranger.key")]))
+            await client.UntilPrintedAsync("not connected");
+        using (ChildProcess.Start(Checkout.Ctl, get))
+            await own.Server.Process.UntilPrintedAsync("client didn't provide a certificate");
+        own.Server.Process.Errors.Should().Contain("x509").And.NotContain("clear text to a TLS port");
+    }
+
     /// <summary>Several attempts, because closing the connection could overtake the alert.</summary>
     [Fact]
     public async Task Client_WithAnOldTlsVersion_GetsAnAlertWithTheCause()

@@ -53,7 +53,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         catch (Exception failure)
         {
             await connected.DisposeAsync().ConfigureAwait(false);
-            var isUnexplained = failure is DialException known ? known.Cause == ConnectionCause.Handshake : failure is IOException or SocketException;
+            var isUnexplained = failure is DialException known ? known is { Cause: ConnectionCause.Handshake, IsFromTlsServer: false } : failure is IOException or SocketException;
             if (_doubtsScheme && isUnexplained && await ProbeAsync(cancellationToken).ConfigureAwait(false) is { } wrongScheme)
                 throw wrongScheme;
             throw;

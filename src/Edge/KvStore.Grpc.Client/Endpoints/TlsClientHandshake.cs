@@ -76,7 +76,7 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         if (reason.Split(" alert ") is [_, var alert] && (alert.Contains("certificate", StringComparison.Ordinal) || alert == "unknown ca"))
             return new DialException(ConnectionCause.ClientCertificate, $"tls: the server refused the client certificate: {alert}", failure);
         var text = isFinished ? "the server closed the connection after the handshake; it may have refused the client certificate" : $"handshake failed: {reason}";
-        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure);
+        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure) { IsFromTlsServer = isFinished || reason.Contains(" alert ", StringComparison.Ordinal) };
     }
 
     private SslClientAuthenticationOptions Parameters(TlsMaterial material, Version http, Func<X509Certificate?, X509Chain?, bool> isAccepted) => new()
