@@ -39,7 +39,7 @@ internal static class Completer
             .Select(static item => $"{item.Label}\t{item.Detail}");
     }
 
-    /// <summary>bash splits words at the equals sign: "--order", "=", "A" becomes "--order", "A".</summary>
+    /// <summary>Saved bash scripts of older releases split words at the equals sign: "--order", "=", "A" becomes "--order", "A".</summary>
     private static List<string> Rejoined(IReadOnlyList<string> words)
     {
         var whole = words.Where((word, at) => word != "=" || at == 0).ToList();

@@ -9,11 +9,24 @@ internal static class ShellScripts
     public const string Bash = """
         # bash completion for kvctl
         _kvctl() {
-            local line IFS=$'\n' program=${COMP_WORDS[0]/#\~/~}
+            local line word rest=${COMP_LINE-} IFS=$'\n' program=${COMP_WORDS[0]/#\~/~}
+            local -a words=()
             type -P -- "$program" >/dev/null || program=kvctl
+            # bash splits words at characters such as : and =. Join the parts that have no space between them.
+            for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
+                if [[ ${#words[@]} -gt 0 && -n $word && $rest == "$word"* ]]; then
+                    words[${#words[@]}-1]+=$word
+                else
+                    words+=("$word")
+                fi
+                rest=${rest#*"$word"}
+            done
             COMPREPLY=()
-            for line in $(command "$program" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null); do
-                COMPREPLY+=("${line%%$'\t'*}")
+            for line in $(command "$program" __complete "${words[@]:1}" 2>/dev/null); do
+                line=${line%%$'\t'*}
+                # In --flag=value, bash replaces only the value.
+                [[ $word == "${words[${#words[@]}-1]}" ]] || line=${line#*=}
+                COMPREPLY+=("$line")
             done
         }
         complete -o default -F _kvctl kvctl

@@ -42,6 +42,24 @@ public sealed class CompletionTests
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _kvctl kvctl\n{expected}\n", ""));
     }
 
+    /// <summary>A bar marks where bash splits a word.</summary>
+    [Theory]
+    [InlineData("--endpoints 127.0.0.1|:|2379 member li", "list")]
+    [InlineData("--endpoints|=|http|:|//a|:|1,b|:|2 member li", "list")]
+    [InlineData("--endpoints :|2379 --user root|: member li", "list")]
+    [InlineData("--password a|==  member li", "list")]
+    [InlineData("--user a|:|b check ", "datascale perf")]
+    [InlineData("get --order|=|D", "DESCEND")]
+    [InlineData("get --order|=", "ASCEND DESCEND")]
+    public async Task Bash_AfterAValueThatItSplits_CompletesTheRightWord(string typed, string expected)
+    {
+        var words = string.Join(' ', typed.Replace("  ", " ", StringComparison.Ordinal).Split(' ', '|').Select(word => $"'{word}'"));
+        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc",
+            $"{ShellScripts.Bash}COMP_LINE=\"$0 $1\"; COMP_WORDS=(\"$0\" {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _kvctl; echo \"${{COMPREPLY[@]}}\"",
+            Checkout.Ctl, typed.Replace("|", "", StringComparison.Ordinal)]);
+        result.Should().Be(new ProcessResult(0, expected + "\n", ""));
+    }
+
     /// <summary>Method: the program is on the PATH only under the name of a link.</summary>
     [Theory]
     [InlineData("etcdctl", "etcdctl")]
