@@ -47,7 +47,7 @@ public sealed class EndpointTests(OneMember member)
     {
         var run = new CtlRun();
         (await run.RunAsync(["--endpoints", endpoint, .. flags, "get", "k"])).Should().Be(128);
-        (run.Output, run.Errors).Should().Be(("", $"Error: endpoint \"{endpoint}\" is not a host with a port\n"));
+        (run.Output, run.Errors).Should().Be(("", $"Error: endpoint \"{endpoint.Replace("user@", "***@", StringComparison.Ordinal)}\" is not a host with a port\n"));
     }
 
     [Fact]
