@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the man page of kvstore or kvctl. The text comes from the program's help, so the two cannot differ.
+# Prints the man page of kvstore or kvctl. Commands and flags come from the program's help, so the two cannot differ.
 #
 #   make-man-page.sh PROGRAM VERSION
 set -euo pipefail
@@ -37,8 +37,64 @@ kvctl_page() {
     printf '.SS %s\n\\fB%s\\fR\n.PP\n\\&%s\n' "$command" "$(section USAGE <<<"$text")" "$summary"
     options <<<"$text"
   done
-  printf '%s\n' '.SH ENVIRONMENT' 'Each global option can be set as a variable: \-\-endpoints is KVCTL_ENDPOINTS or ETCDCTL_ENDPOINTS.' \
-    '.SH SEE ALSO' '.BR kvstore (1)'
+  cat <<'END'
+.SH TRANSACTIONS
+\fBtxn\fR reads three lists from standard input: the conditions, the requests to run if all of them hold, and the requests to run otherwise.
+An empty line ends each list, also the last one.
+.PP
+.RS
+.nf
+create("job/owner") = "0"
+
+put job/owner "worker 1"
+del job/results/ \-\-prefix
+
+get job/owner
+
+.fi
+.RE
+.PP
+It prints SUCCESS or FAILURE, and then the answers. The exit code is 0 in both cases.
+.PP
+A request is \fBget\fR, \fBput\fR or \fBdel\fR with its usual flags.
+A condition is \fITARGET\fR("\fIKEY\fR") \fIOPERATOR\fR "\fIVALUE\fR", with =, !=, < or >. Numbers need the quotes, too. The targets are:
+.TP
+.B value, val
+the value; never holds for a missing key
+.TP
+.B version, ver
+the number of puts since the key was created
+.TP
+.B create, c
+the revision that created the key; 0 for a missing key
+.TP
+.B mod, m
+the revision of the last put
+.TP
+.B lease
+the ID of the key's lease, in hexadecimal; 0 without one
+.SH ENVIRONMENT
+Each global option can be set as a variable: \-\-endpoints is KVCTL_ENDPOINTS or ETCDCTL_ENDPOINTS.
+.PP
+\fBwatch\fR and \fBlock\fR set these variables for the program that they run:
+.TP
+.B ETCD_WATCH_EVENT_TYPE
+"PUT" or "DELETE", with the quotes
+.TP
+.B ETCD_WATCH_KEY, ETCD_WATCH_VALUE
+the key and its new value, in quotes and with Go's escapes
+.TP
+.B ETCD_WATCH_REVISION
+the revision in the header of the answer; it can be later than the event's
+.TP
+.B ETCD_LOCK_KEY
+the key that exists while the lock is held
+.TP
+.B ETCD_LOCK_REV
+the revision at which the lock was acquired; later holders have higher ones
+.SH SEE ALSO
+.BR kvstore (1)
+END
 }
 
 printf '.TH %s 1 "" "KvStore %s"\n.nh\n.ad l\n.SH NAME\n' "${name^^}" "$version"

@@ -28,4 +28,25 @@ public sealed class ManualTests(OneMember member)
         IEnumerable<string> Names(string text) => Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
         Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(Manual));
     }
+
+    /// <summary>Method: a program without any help leaves only the fixed sections of the page.</summary>
+    [Fact]
+    public async Task ManPage_HasTheTransactionsAndVariablesOfTheManual()
+    {
+        using var folder = new TestFolder();
+        File.CreateSymbolicLink(folder.Combine("kvctl"), "/bin/echo");
+        var page = (await ChildProcess.RunAsync("bash", [Path.Combine(Checkout.Root, "deploy/package/make-man-page.sh"), folder.Combine("kvctl"), "1"])).Output.Replace(@"\-", "-", StringComparison.Ordinal);
+        page.Should().Contain(Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value);
+        var sections = Regex.Match(Manual, "(?s)## Transactions.*## Scripts").Value.Replace("`", "", StringComparison.Ordinal);
+        var rows = Regex.Matches(sections, @"(?m)^\| (.+) \| (.+) \|\n(?!\|-)").Select(static row => $".B {row.Groups[1]}\n{row.Groups[2]}\n");
+        page.Should().ContainAll(rows);
+    }
+
+    [Fact]
+    public async Task SnapshotSave_ToAMissingFolder_HasTheExitCodeOfTheManual()
+    {
+        using var folder = new TestFolder();
+        var code = await new CtlRun().RunAsync("--endpoints", member.Endpoint, "snapshot", "save", folder.Combine("missing/saved.db"));
+        Manual.Should().MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
+    }
 }
