@@ -6,7 +6,7 @@ namespace KvStore.Ctl;
 /// <summary>Reads and writes numbers and durations as Go does, with its error texts.</summary>
 internal static class GoNumbers
 {
-    /// <summary>pflag's radix for all integers: 0x10, 0o20, 020, 0b10000 and 1_6 are 16.</summary>
+    /// <summary>As for pflag, 0x10, 0o20, 0b10000 and 1_6 are 16. But 016 is 16 too, not octal: released scripts may pad numbers.</summary>
     public const int RadixOfPrefix = 0;
 
     private const decimal SecondsMax = 9_223_372_036.854775807m; // time.Duration: nanoseconds of 63 bits
@@ -137,7 +137,6 @@ internal static class GoNumbers
             ['0', 'x' or 'X', ..] => (16, 2),
             ['0', 'o' or 'O', ..] => (8, 2),
             ['0', 'b' or 'B', ..] => (2, 2),
-            ['0', ..] => (8, 0),
             _ => (10, 0),
         };
         return number is ['_', ..] or [.., '_'] || number.Contains("__", StringComparison.Ordinal) ? "" : number[prefixLength..].ToString().Replace("_", "", StringComparison.Ordinal);

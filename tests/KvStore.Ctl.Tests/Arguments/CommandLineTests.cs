@@ -48,14 +48,18 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData("0", 0)]
     [InlineData("10", 10)]
-    [InlineData("010", 8)]
-    [InlineData("0_10", 8)]
     [InlineData("0o7", 7)]
     [InlineData("0B11", 3)]
     [InlineData("0x_fF", 255)]
     [InlineData("+1_0", 10)]
     [InlineData("-0x8000000000000000", long.MinValue)]
     public void Integer_InAFormOfGo_HasGosValue(string text, long expected) =>
+        new CtlRun().Parse("get", "--limit=" + text).Line.GetValue<long>("--limit").Should().Be(expected);
+
+    [Theory]
+    [InlineData("010", 10)]
+    [InlineData("08", 8)]
+    public void Integer_WithALeadingZero_IsDecimal(string text, long expected) =>
         new CtlRun().Parse("get", "--limit=" + text).Line.GetValue<long>("--limit").Should().Be(expected);
 
     [Fact]
@@ -65,7 +69,7 @@ public sealed class CommandLineTests
     [Fact]
     public void Integer_ThatGoRefuses_IsRefused()
     {
-        foreach (var text in new[] { "08", "0x", "0x_", "0b2", "_1", "1_", "1__0", "0_x1", "-_1", "0x-1", "1e3" })
+        foreach (var text in new[] { "0x", "0x_", "0b2", "_1", "1_", "1__0", "0_x1", "-_1", "0x-1", "1e3" })
             Invoking(() => new CtlRun().Parse("get", "--limit=" + text)).Should().Throw<CtlException>().WithMessage($"*parsing \"{text}\": invalid syntax");
     }
 }
