@@ -1,8 +1,9 @@
+using System.Buffers.Binary;
 using System.Diagnostics;
+using System.Net;
 using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Grpc.Client;
 using KvStore.Load;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.PrefixLimits;
@@ -22,6 +23,7 @@ internal static class LimitsRun
     /// <summary>The unmeasured start of a turn. A runaway loop empties its full bucket in it.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromMilliseconds(300);
     private static readonly TimeSpan Measured = TimeSpan.FromSeconds(1);
+    private static readonly Uri PutPath = new("/etcdserverpb.KV/Put", UriKind.Relative);
 
     public static async Task<int> RunAsync(string program, string[] words)
     {
@@ -30,17 +32,23 @@ internal static class LimitsRun
             Console.WriteLine(line);
         using var cluster = await MeasuredCluster.StartAsync(program, members);
         using Channels others = new(cluster, connections: 6, members), tenant = new(cluster, connections: 4, members: 1);
+        using var loop = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+        {
+            BaseAddress = new Uri("http://" + cluster.Endpoints[0]),
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
         using var root = new KvClient("http://" + cluster.Endpoints[0]);
         await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/rate/"), WritesPerSecond = AllowedPerSecond });
         await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/size/"), Bytes = 10_000 });
 
         var idle = new Case("writes nothing", Baseline: null, static _ => Task.FromResult(default(Rates)));
         var polite = new Case("keeps to its rate limit", Baseline: null, _ => KeepToRateAsync(tenant));
-        var free = new Case("runs away without a limit", polite, ending => RunAwayAsync(tenant, "/free/", ending));
+        var free = new Case("runs away without a limit", polite, ending => RunAwayAsync(loop, "/free/", ending));
         Case[] cases =
         [
-            idle, new("runs into its size limit", idle, ending => RunAwayAsync(tenant, "/size/", ending)),
-            polite, new("runs into its rate limit", polite, ending => RunAwayAsync(tenant, "/rate/", ending)),
+            idle, new("runs into its size limit", idle, ending => RunAwayAsync(loop, "/size/", ending)),
+            polite, new("runs into its rate limit", polite, ending => RunAwayAsync(loop, "/rate/", ending)),
         ];
         // The first round is for the JIT compiler. Every second round runs backwards.
         for (var round = 0; round <= rounds; round++)
@@ -91,37 +99,53 @@ internal static class LimitsRun
         return new Rates(result.PerSecond, result.Failures.Values.Sum() / result.Seconds);
     }
 
-    /// <summary>Puts new keys. Unlike the clients of <see cref="LoadRun"/>, these callers do not pause after an error.</summary>
-    private static async Task<Rates> RunAwayAsync(Channels channels, string prefix, CancellationToken ending)
+    /// <summary>
+    /// Puts new keys. Unlike the clients of <see cref="LoadRun"/>, these callers do not pause after an error. They use plain HTTP/2, because a
+    /// gRPC client throws for each refusal, which would delay the other tenants' clients in this process instead of their calls in the member.
+    /// </summary>
+    private static async Task<Rates> RunAwayAsync(HttpClient member, string prefix, CancellationToken ending)
     {
         var value = ByteString.CopyFrom(new byte[256]);
         var started = Stopwatch.GetTimestamp();
         long accepted = 0, refused = 0;
-        int Counted() => Stopwatch.GetElapsedTime(started) >= WarmUp ? 1 : 0;
-        async Task LoopAsync(GrpcChannel channel)
+        async Task LoopAsync()
         {
             while (!ending.IsCancellationRequested)
             {
-                try
-                {
-                    var put = new PutRequest { Key = ByteString.CopyFromUtf8(prefix + Random.Shared.NextInt64()), Value = value };
-                    await channel.UnaryAsync("/etcdserverpb.KV/Put", put.ToByteArray(), ClusterLoad.Options, ending);
-                    Interlocked.Add(ref accepted, Counted());
-                }
-                catch (Exception ended) when (ended is GrpcException or OperationCanceledException && ending.IsCancellationRequested)
-                {
-                    return;
-                }
-                catch (GrpcException exceeded) when (exceeded.Code == StatusCode.ResourceExhausted)
-                {
-                    Interlocked.Add(ref refused, Counted());
-                }
+                var isAccepted = await PutAsync(member, new PutRequest { Key = ByteString.CopyFromUtf8(prefix + Random.Shared.NextInt64()), Value = value }, ending);
+                if (Stopwatch.GetElapsedTime(started) >= WarmUp)
+                    Interlocked.Increment(ref isAccepted ? ref accepted : ref refused);
             }
         }
 
-        await Task.WhenAll(Enumerable.Range(0, RunawayCallers).Select(caller => LoopAsync(channels.All[caller % channels.All.Count])));
+        try
+        {
+            await Task.WhenAll(Enumerable.Range(0, RunawayCallers).Select(_ => LoopAsync()));
+        }
+        catch (OperationCanceledException) when (ending.IsCancellationRequested)
+        {
+            // The turn is over.
+        }
+
         var seconds = (Stopwatch.GetElapsedTime(started) - WarmUp).TotalSeconds;
         return new Rates(accepted / seconds, refused / seconds);
+    }
+
+    /// <summary>False if a limit refused the put.</summary>
+    private static async Task<bool> PutAsync(HttpClient member, PutRequest put, CancellationToken ending)
+    {
+        var message = put.ToByteArray();
+        byte[] frame = [0, 0, 0, 0, 0, .. message];
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), message.Length);
+        using var content = new ByteArrayContent(frame) { Headers = { ContentType = new("application/grpc") } };
+        using var answer = await member.PostAsync(PutPath, content, ending);
+        var code = (answer.Headers.TryGetValues("grpc-status", out var early) ? early : answer.TrailingHeaders.GetValues("grpc-status")).Single();
+        return Enum.Parse<StatusCode>(code) switch
+        {
+            StatusCode.OK => true,
+            StatusCode.ResourceExhausted => false,
+            var other => throw new InvalidOperationException($"a put of the tenant failed: {other}"),
+        };
     }
 
     private static void Print(Case[] cases, Case idle)
