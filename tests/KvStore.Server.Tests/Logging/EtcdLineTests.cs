@@ -49,7 +49,7 @@ public sealed class EtcdLineTests : ILogEventSink
     {
         using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
         new TraceLog(logger).Emit(new TraceEvent(TraceKind.SteppedDownWithoutQuorum, 7));
-        _lines.Should().Equal("stepped down to follower since quorum is not active detail=\"stepped down: no answer from a majority for one election timeout\" term=7");
+        _lines.Should().Equal("stepped down to follower since quorum is not active term=7", "stepped down: no answer from a majority for one election timeout term=7");
     }
 
     [Fact]

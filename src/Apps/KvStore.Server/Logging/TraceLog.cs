@@ -37,8 +37,9 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Info("became leader", ("term", a));
                 break;
             case TraceKind.SteppedDownWithoutQuorum:
-                // Scripts may search for the field's text, which was the message in earlier releases.
-                logger.Warn("stepped down to follower since quorum is not active", ("term", a), ("detail", "stepped down: no answer from a majority for one election timeout"));
+                // Alerts match etcd's message, or that of earlier releases.
+                logger.Warn("stepped down to follower since quorum is not active", ("term", a));
+                logger.Warn("stepped down: no answer from a majority for one election timeout", ("term", a));
                 break;
             case TraceKind.PeerNeedsSnapshot:
                 logger.Info("member is behind the log and needs a snapshot", ("member", new MemberId(a).ToString()), ("next-index", b));
