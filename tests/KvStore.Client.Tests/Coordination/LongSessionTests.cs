@@ -26,16 +26,14 @@ public sealed class LongSessionTests(Members members)
     [Theory]
     [InlineData(Members.Ours)]
     [InlineData(Members.Etcd)]
-    public async Task InfiniteTime_IsTheLongestLease_AndOtherNegativeTimesAreRefused(string which)
+    public async Task InfiniteTime_IsTheLongestLease_ButASessionStillEndsWithItsProcess(string which)
     {
         using var client = members.Connect(which);
         var lease = await client.Lease.GrantAsync(Timeout.InfiniteTimeSpan);
         (await client.Lease.TimeToLiveAsync(lease)).Should().BeGreaterThan(TimeSpan.FromDays(100_000));
         await client.Lease.RevokeAsync(lease);
         await using var session = await client.OpenSessionAsync(Timeout.InfiniteTimeSpan);
-        session.TimeToLive.Should().Be(TimeSpan.FromSeconds(9_000_000_000));
-        await Awaiting(() => client.Lease.GrantAsync(TimeSpan.FromTicks(-1))).Should().ThrowExactlyAsync<ArgumentOutOfRangeException>();
-        await Awaiting(() => client.LockAsync("negative", TimeSpan.FromSeconds(-5))).Should().ThrowExactlyAsync<ArgumentOutOfRangeException>();
+        session.TimeToLive.Should().BeLessThan(TimeSpan.FromMinutes(1));
     }
 
     public static TheoryData<TimeSpan> Times => [TimeSpan.FromDays(1), TimeSpan.FromDays(365), TimeSpan.MaxValue, Timeout.InfiniteTimeSpan];

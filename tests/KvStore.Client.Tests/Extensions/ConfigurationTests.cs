@@ -53,6 +53,11 @@ public sealed class ConfigurationTests(Members members)
         }
 
         root["Greeting"].Should().Be("hi");
+
+        root["Greeting"] = "set by the program";
+        await kv.PutAsync("app/Other", "x");
+        await reloads.NextAsync();
+        (root["Greeting"], root["Other"]).Should().Be(("set by the program", "x"));
     }
 
     /// <summary>Method: the source is optional, its server starts afterwards, and later loses what the watch needs next to a compaction.</summary>

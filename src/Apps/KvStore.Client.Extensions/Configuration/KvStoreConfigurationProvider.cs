@@ -156,7 +156,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         _keys.Clear();
         foreach (var entry in held.Entries)
             Keep(entry);
-        Data = Settings();
+        Data = Settings(kept: [], _keys.Values);
         LastFailure = null;
         return held.Revision;
     }
@@ -219,9 +219,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             lock (_gate)
             {
                 stop.ThrowIfCancellationRequested();
-                foreach (var change in batch.Events)
-                    Apply(change);
-                Data = Settings();
+                Apply(batch);
             }
 
             Publish();
@@ -242,12 +240,20 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
     }
 
-    private void Apply(WatchEvent change)
+    /// <summary>Changes only the settings of the batch's keys, so that values that the program has set for others stay.</summary>
+    private void Apply(WatchBatch batch)
     {
-        if (change.Kind == WatchEventKind.Put)
-            Keep(change.Entry);
-        else
-            _keys.Remove(change.Key);
+        var changed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);
+        foreach (var change in batch.Events)
+        {
+            changed.Add(PathOf(change.Key));
+            if (change.Kind == WatchEventKind.Put)
+                Keep(change.Entry);
+            else
+                _keys.Remove(change.Key);
+        }
+
+        Data = Settings(Data.Where(setting => !changed.Contains(setting.Key)), _keys.Values.Where(key => changed.Contains(key.Path)));
     }
 
     private void Keep(KvEntry entry) => _keys[entry.Key] = (PathOf(entry.Key), entry.Value.ToString());
@@ -277,10 +283,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private string PathOf(KvBytes key) => key.ToString()[_options.Prefix.Length..].Trim('/').Replace('/', ':');
 
     // Readers may still use the old dictionary, so it is replaced and never changed.
-    private Dictionary<string, string?> Settings()
+    private static Dictionary<string, string?> Settings(IEnumerable<KeyValuePair<string, string?>> kept, IEnumerable<(string Path, string Value)> keys)
     {
-        var data = new Dictionary<string, string?>(_keys.Count, StringComparer.OrdinalIgnoreCase);
-        foreach (var (path, value) in _keys.Values)
+        var data = new Dictionary<string, string?>(kept, StringComparer.OrdinalIgnoreCase);
+        foreach (var (path, value) in keys)
             data[path] = value;
         return data;
     }

@@ -30,7 +30,7 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <inheritdoc />
     public async Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
-        var answer = await GrantAsync(new LeaseGrantRequest { TTL = Seconds(timeToLive) }, cancellationToken).ConfigureAwait(false);
+        var answer = await GrantAsync(new LeaseGrantRequest { TTL = timeToLive == Timeout.InfiniteTimeSpan ? TtlSecondsMax : Seconds(timeToLive) }, cancellationToken).ConfigureAwait(false);
         return new LeaseId(answer.ID);
     }
 
@@ -141,13 +141,7 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    internal static long Seconds(TimeSpan timeToLive)
-    {
-        if (timeToLive == Timeout.InfiniteTimeSpan)
-            return TtlSecondsMax;
-        ArgumentOutOfRangeException.ThrowIfLessThan(timeToLive, TimeSpan.Zero);
-        return (long)Math.Ceiling(timeToLive.TotalSeconds);
-    }
+    internal static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
 
     /// <summary>Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.</summary>
     internal async Task<LeaseKeepAliveResponse?> TryRenewAsync(long id, CancellationToken cancellationToken)

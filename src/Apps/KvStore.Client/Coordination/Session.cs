@@ -50,7 +50,6 @@ public sealed class Session : IKvSession
     /// <param name="client">The client. If it is disposed first, the session is lost, and its lease stays until it expires.</param>
     /// <param name="timeToLive">How long the lease exists without a renewal, rounded up to whole seconds.</param>
     /// <param name="cancellationToken">Cancels the opening, but not an open session.</param>
-    /// <exception cref="ArgumentOutOfRangeException">The time is negative, and not <see cref="Timeout.InfiniteTimeSpan"/>, which means the longest lease.</exception>
     /// <exception cref="GrpcException">The lease was refused, or no member answered in time.</exception>
     public static async Task<Session> OpenAsync(KvClient client, TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {

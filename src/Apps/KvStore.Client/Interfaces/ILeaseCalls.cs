@@ -8,9 +8,8 @@ namespace KvStore.Client;
 public interface ILeaseCalls
 {
     /// <summary>Creates a lease without renewing it. When it expires, the keys with this lease are deleted.</summary>
-    /// <param name="timeToLive">The time to live, rounded up to whole seconds. The server may make it longer.</param>
+    /// <param name="timeToLive">The time to live, rounded up to whole seconds. The server may make it longer. <see cref="Timeout.InfiniteTimeSpan"/>: the longest lease.</param>
     /// <param name="cancellationToken">Ends the wait. If the lease was created, it expires after its time to live.</param>
-    /// <exception cref="ArgumentOutOfRangeException">The time is negative, and not <see cref="Timeout.InfiniteTimeSpan"/>, which means the longest lease.</exception>
     /// <exception cref="GrpcException">The call was refused, or its outcome is unknown.</exception>
     Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default);
 

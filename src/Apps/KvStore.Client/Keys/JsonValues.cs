@@ -40,9 +40,9 @@ public static class JsonValues
         {
             throw new KvValueException(entry, typeof(T), invalid);
         }
-        catch (NotSupportedException unreadable)
+        catch (NotSupportedException unreadable) when (type.PolymorphismOptions is not null)
         {
-            // The value decides this, too: for example, an object of an abstract type has no type discriminator.
+            // The value has no type discriminator. For other types, the fault is in the program.
             throw new KvValueException(entry, typeof(T), new JsonException(unreadable.Message, unreadable));
         }
     }
