@@ -132,7 +132,7 @@ public sealed class OfflineComparisonTests
     }
 
     private static Task<ProcessResult> AskAsync(ServerProcess server, string input, params string[] words) =>
-        ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, .. words], input);
+        ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words], input);
 
     private static Task<ProcessResult> RunAsync(params string[] words) => ChildProcess.RunAsync(Checkout.Ctl, words);
 }

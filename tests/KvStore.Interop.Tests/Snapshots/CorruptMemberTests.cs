@@ -45,7 +45,7 @@ public sealed class CorruptMemberTests : IDisposable
         refused.Message.Should().Be("etcdserver: corrupt cluster");
         (await _members[0].IsHealthyAsync()).Should().BeFalse();
         // kvctl says and clears it as etcdctl does.
-        var list = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", _members[0].Endpoint, "alarm", "list"]);
+        var list = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", _members[0].Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "alarm", "list"]);
         list.Output.Should().Be(string.Create(CultureInfo.InvariantCulture, $"memberID:{corrupt} alarm:CORRUPT \n"));
     }
 

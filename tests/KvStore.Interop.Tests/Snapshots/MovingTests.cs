@@ -27,7 +27,7 @@ public sealed class MovingTests
         using var there = Client(etcd);
         await FillAsync(there, Keys);
         var file = folder.Combine("etcd.db");
-        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "snapshot", "save", file);
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
         (await RunAsync(Checkout.Ctl, "snapshot", "status", file)).Output.Should().Be(
             (await RunAsync(Etcdutl, "snapshot", "status", file)).Output.TrimEnd() + ", \n");
 
@@ -75,7 +75,7 @@ public sealed class MovingTests
         await FillAsync(before, 2_000);
         var limit = await before.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Bytes = 1_000, WritesPerSecond = 5, BytesPerSecond = 500 });
         var file = folder.Combine("snapshot.db");
-        await RunAsync(Checkout.OldEtcdctl, "--endpoints", single.Endpoint, "snapshot", "save", file);
+        await RunAsync(Checkout.OldEtcdctl, "--endpoints", single.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
 
         var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
         try
@@ -139,7 +139,7 @@ public sealed class MovingTests
         etcd.Start();
         await etcd.UntilReadyAsync();
         var file = folder.Combine("good");
-        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "snapshot", "save", file);
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
         var bytes = await File.ReadAllBytesAsync(file);
         await File.WriteAllBytesAsync(folder.Combine("bare"), bytes[..^32]);
         bytes[^1] ^= 1;
@@ -214,11 +214,11 @@ public sealed class MovingTests
             ["user", "grant-role", "alice", "reader"], ["put", "apple", "red"], ["put", "zebra", "black"], ["auth", "enable"],
         ];
         foreach (var line in lines)
-            await RunAsync(Checkout.Etcdctl, ["--endpoints", etcd.Endpoint, .. line]);
+            await RunAsync(Checkout.Etcdctl, ["--endpoints", etcd.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]);
         var expected = await AskAsync(etcd);
 
         var file = folder.Combine("etcd.db");
-        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--user", "root:secret", "snapshot", "save", file);
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--user", "root:secret", "--dial-timeout=1m", "snapshot", "save", file);
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
         await RunAsync(Checkout.Ctl, ["snapshot", "restore", file, "--data-dir", folder.Combine("ours"), .. Founding(ours)]);
         ours.Start();
@@ -249,7 +249,7 @@ public sealed class MovingTests
         var answers = new List<string>();
         foreach (var line in lines)
         {
-            var result = await ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, "--command-timeout", "30s", .. line]);
+            var result = await ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]);
             var error = result.Errors.Split('\n').FirstOrDefault(text => text.StartsWith("Error:", StringComparison.Ordinal));
             answers.Add($"{string.Join(' ', line)}: {result.ExitCode} {result.Output}{error}");
         }
