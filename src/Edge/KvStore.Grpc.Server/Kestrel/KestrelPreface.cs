@@ -51,11 +51,17 @@ internal static class KestrelPreface
         if (input.TryRead(out var early) && Check(input, early, start) is { } known)
             return known;
         using var limit = new CancellationTokenSource(options.HandshakeTimeout, options.Time);
+        return await BeginsWithAsync(input, start, limit.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>The same, for a caller that has a time limit already.</summary>
+    public static async ValueTask<bool?> BeginsWithAsync(PipeReader input, byte[] start, CancellationToken limit)
+    {
         try
         {
             while (true)
             {
-                var result = await input.ReadAsync(limit.Token).ConfigureAwait(false);
+                var result = await input.ReadAsync(limit).ConfigureAwait(false);
                 if (Check(input, result, start) is { } decided)
                     return decided;
                 if (result.IsCompleted || result.IsCanceled)

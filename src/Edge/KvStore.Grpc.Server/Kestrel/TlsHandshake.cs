@@ -70,7 +70,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         try
         {
             // The first part is Go's text. SslStream would only report an invalid frame.
-            if (await KestrelTls.BeginsWithHandshakeAsync(connection, options).ConfigureAwait(false) is false)
+            if (await KestrelTls.BeginsWithHandshakeAsync(connection, limit.Token).ConfigureAwait(false) is false)
                 return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
             var material = _source.Current();
             await ssl.AuthenticateAsServerAsync(ServerOptions(material, attempt), limit.Token).ConfigureAwait(false);
@@ -177,15 +177,15 @@ internal static class KestrelTls
     }
 
     /// <summary>Null if the connection ended or stayed silent before its first byte.</summary>
-    public static ValueTask<bool?> BeginsWithHandshakeAsync(ConnectionContext connection, GrpcKestrelOptions options) =>
-        KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options);
+    public static ValueTask<bool?> BeginsWithHandshakeAsync(ConnectionContext connection, CancellationToken limit) =>
+        KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, limit);
 
     /// <summary>
     /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that send nothing.
     /// </summary>
     private static async Task ChooseAsync(ConnectionContext connection, TlsHandshake handshake, GrpcKestrelOptions options, ConnectionDelegate next)
     {
-        if (await BeginsWithHandshakeAsync(connection, options).ConfigureAwait(false) is true)
+        if (await KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options).ConfigureAwait(false) is true)
             await handshake.RunAsync(connection, next).ConfigureAwait(false);
         else
             await KestrelPreface.RunAsync(connection, options, next).ConfigureAwait(false);
