@@ -18,7 +18,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [InlineData(128, "Error: bad lease ID (strconv.ParseInt: parsing \"zz\": invalid syntax), expecting ID in Hex\n", "put", "--lease=zz", "a", "b")]
     public async Task Code_IsEtcdctls(int code, string errors, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, .. words]);
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words]);
         (result.ExitCode, result.Errors).Should().Be((code, errors));
     }
 
