@@ -46,7 +46,7 @@ public sealed class ManualTests(OneMember member)
     public async Task SnapshotSave_ToAMissingFolder_HasTheExitCodeOfTheManual()
     {
         using var folder = new TestFolder();
-        var code = await new CtlRun().RunAsync("--endpoints", member.Endpoint, "snapshot", "save", folder.Combine("missing/saved.db"));
+        var code = await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", folder.Combine("missing/saved.db"));
         Manual.Should().MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
     }
 }

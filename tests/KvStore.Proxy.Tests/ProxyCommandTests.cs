@@ -18,7 +18,7 @@ public sealed class ProxyCommandTests(Members members)
         using (var client = new TestClient(address))
         {
             var start = await client.PutAsync(command, "first");
-            using var watch = ChildProcess.Start(Checkout.Etcdctl, ["--endpoints", address, "watch", command, $"--rev={start}"]);
+            using var watch = ChildProcess.Start(Checkout.Etcdctl, [.. CtlWords.At(address), "watch", command, $"--rev={start}"]);
             await EtcdctlAsync(address, "put", command, "second");
             await UntilAsync(() => Task.FromResult(watch.Output == $"PUT\n{command}\nfirst\nPUT\n{command}\nsecond\n"));
             (await EtcdctlAsync(address, "lease", "keep-alive", "--once", $"{await client.GrantAsync():x}")).Should().Contain("TTL(600)");

@@ -33,7 +33,7 @@ public sealed class BytesTests(OneMember member)
     public async Task NameOrPath_ThatIsNoUtf8_IsRefused(string named, params string[] words)
     {
         var run = new CtlRun();
-        (await run.RunAsync(["--endpoints", member.Endpoint, .. words])).Should().Be(128);
+        (await run.RunAtAsync(member.Endpoint, words)).Should().Be(128);
         run.Errors.Should().Be($"Error: {named} is not valid UTF-8; only keys and values may contain other bytes\n");
     }
 
@@ -41,9 +41,9 @@ public sealed class BytesTests(OneMember member)
     public async Task Key_ThatIsNoUtf8_IsItself()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "put", "caf\u00e9", "\u00a0")).Should().Be(0);
-        (await run.RunAsync("--endpoints", member.Endpoint, "put", "caf\u00e8", "\u0085")).Should().Be(0);
-        (await run.RunAsync("--endpoints", member.Endpoint, "get", "--prefix", "caf")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "put", "caf\u00e9", "\u00a0")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "put", "caf\u00e8", "\u0085")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "get", "--prefix", "caf")).Should().Be(0);
         run.Output.Should().Be("OK\nOK\ncaf\u00e8\n\u0085\ncaf\u00e9\n\u00a0\n");
     }
 }

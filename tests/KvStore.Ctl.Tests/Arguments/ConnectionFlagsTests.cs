@@ -31,9 +31,9 @@ public sealed class ConnectionFlagsTests(OneMember member)
     public async Task MaxRequestBytes_RefusesWhatIsLarger_BeforeItIsSent()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "--max-request-bytes", "20", "put", "larger", new string('v', 30))).Should().Be(1);
+        (await run.RunAtAsync(member.Endpoint, "--max-request-bytes", "20", "put", "larger", new string('v', 30))).Should().Be(1);
         run.Errors.Should().Be("Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max (40 vs. 20)\n");
-        (await run.RunAsync("--endpoints", member.Endpoint, "get", "larger")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "get", "larger")).Should().Be(0);
         run.Output.Should().Be("");
         OptionsOf().SendBytesMax.Should().Be(2 * 1024 * 1024);
     }
@@ -42,8 +42,8 @@ public sealed class ConnectionFlagsTests(OneMember member)
     public async Task MaxRecvBytes_RefusesALargerAnswer()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "put", "received", new string('v', 200))).Should().Be(0);
-        (await run.RunAsync("--endpoints", member.Endpoint, "--max-recv-bytes", "100", "get", "received")).Should().Be(1);
+        (await run.RunAtAsync(member.Endpoint, "put", "received", new string('v', 200))).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "--max-recv-bytes", "100", "get", "received")).Should().Be(1);
         run.Errors.Should().Contain("code = ResourceExhausted desc = ");
         run.Output.Should().Be("OK\n");
     }
@@ -53,7 +53,7 @@ public sealed class ConnectionFlagsTests(OneMember member)
     {
         var run = new CtlRun();
         for (var number = 0; number < 30; number++)
-            (await run.RunAsync("--endpoints", member.Endpoint, "put", $"streamed/{number:d2}", new string('v', 100))).Should().Be(0);
+            (await run.RunAtAsync(member.Endpoint, "put", $"streamed/{number:d2}", new string('v', 100))).Should().Be(0);
         foreach (var format in new[] { "simple", "json", "fields", "protobuf" })
         {
             string[] words = ["--endpoints", member.Endpoint, "get", "streamed/", "--prefix", "-w", format];
@@ -74,7 +74,7 @@ public sealed class ConnectionFlagsTests(OneMember member)
     public async Task Debug_TellsOfConnectionsAndCalls()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "--debug", "get", "nothing")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "--debug", "get", "nothing")).Should().Be(0);
         run.Errors.Should().Contain($"http://{member.Endpoint}/: connecting\n");
         run.Errors.Should().Contain($"http://{member.Endpoint}/etcdserverpb.KV/Range: answered by HTTP 200\n");
     }

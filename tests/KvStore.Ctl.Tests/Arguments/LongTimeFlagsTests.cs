@@ -40,12 +40,12 @@ public sealed class LongTimeFlagsTests(OneMember member)
     {
         var run = new CtlRun();
         for (var number = 0; number < 15; number++)
-            (await run.RunAsync("--endpoints", member.Endpoint, "put", $"sorted/{number:d2}", $"{20 - number}")).Should().Be(0);
+            (await run.RunAtAsync(member.Endpoint, "put", $"sorted/{number:d2}", $"{20 - number}")).Should().Be(0);
         foreach (var target in new[] { "VALUE", "MODIFY", "CREATE", "VERSION", "KEY" })
         {
             var (one, other) = (new CtlRun(), new CtlRun());
-            (await one.RunAsync("--endpoints", member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target)).Should().Be(0);
-            (await other.RunAsync("--endpoints", member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target, "--stream")).Should().Be(0);
+            (await one.RunAtAsync(member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target)).Should().Be(0);
+            (await other.RunAtAsync(member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target, "--stream")).Should().Be(0);
             other.Output.Should().Be(one.Output);
         }
     }

@@ -33,6 +33,6 @@ public sealed class TokenTests
     private static async Task<(int Code, string Output, string Errors)> RunAsync(ServerProcess server, params string[] flags)
     {
         var run = new CtlRun();
-        return (await run.RunAsync(["--endpoints", server.Endpoint, .. flags, "put", "a", "b"]), run.Output, run.Errors);
+        return (await run.RunAsync([.. CtlWords.At(server.Endpoint), .. flags, "put", "a", "b"]), run.Output, run.Errors);
     }
 }

@@ -24,7 +24,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
         (await CountAsync("/etcdctl-check-perf/")).Should().Be("0");
         // Compacted at the revision of the delete: the one before is gone.
         var old = new CtlRun();
-        (await old.RunAsync("--endpoints", member.Endpoint, "get", "a", "--rev", "1")).Should().Be(1);
+        (await old.RunAtAsync(member.Endpoint, "get", "a", "--rev", "1")).Should().Be(1);
         old.Errors.Should().Be("Error: etcdserver: mvcc: required revision has been compacted\n");
     }
 
@@ -61,9 +61,9 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     [InlineData("datascale", "kvctl del --prefix held/")]
     public async Task Check_OfAPrefixWithKeys_IsRefusedAndTouchesNone(string check, string advice)
     {
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "held/a", "b")).Should().Be(0);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "put", "held/a", "b")).Should().Be(0);
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "check", check, "--prefix", "held/")).Should().Be(3);
+        (await run.RunAtAsync(member.Endpoint, "check", check, "--prefix", "held/")).Should().Be(3);
         run.Errors.Should().Be($"Error: prefix \"held/\" has keys. Delete with {advice} first\n");
         (await CountAsync("held/")).Should().Be("1");
     }
@@ -74,7 +74,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     public async Task Check_WithAnUnknownLoad_IsRefused(string check)
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "check", check, "--load", "q")).Should().Be(4);
+        (await run.RunAtAsync(member.Endpoint, "check", check, "--load", "q")).Should().Be(4);
         run.Errors.Should().Be("Error: unknown load option q\n");
     }
 
@@ -117,7 +117,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     private async Task<string> CountAsync(string prefix)
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "get", prefix, "--prefix", "--count-only", "-w", "fields")).Should().Be(0);
+        (await run.RunAtAsync(member.Endpoint, "get", prefix, "--prefix", "--count-only", "-w", "fields")).Should().Be(0);
         return run.Output.Split('\n').Single(line => line.StartsWith("\"Count\"", StringComparison.Ordinal)).Split(' ')[^1];
     }
 

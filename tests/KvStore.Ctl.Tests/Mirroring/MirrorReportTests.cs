@@ -10,7 +10,7 @@ public sealed class MirrorReportTests(OneMember member)
     [Fact]
     public async Task Total_IsPrintedEveryThirtySeconds()
     {
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "from/a", "1")).Should().Be(0);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "put", "from/a", "1")).Should().Be(0);
         using var printed = new Printed();
         using var stopping = new CancellationTokenSource();
         var environment = new CtlRun { Time = new HurriedTime() }.Environment with { Output = printed };
@@ -25,7 +25,7 @@ public sealed class MirrorReportTests(OneMember member)
         {
         }
 
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "put", "from/b", "2")).Should().Be(0);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "put", "from/b", "2")).Should().Be(0);
         while (await printed.NextAsync() != "2\n")
         {
         }

@@ -60,11 +60,11 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         (await RunAsync("put", "w", "1")).Should().Be(0);
         (await RunAsync("put", "w", "2")).Should().Be(0);
         (await RunAsync("compaction", "3")).Should().Be(0);
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "watch", "w", "--rev", "1"]);
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "w", "--rev", "1"]);
         result.ExitCode.Should().Be(5);
         result.Errors.Should().EndWith("Error: watch is canceled by the server\n");
 
-        using var child = ChildProcess.Start(Checkout.Ctl, ["--endpoints", member.Endpoint, "watch", "-i"]);
+        using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch w --rev 1");
         SpinWait.SpinUntil(() => child.Errors == "watch was canceled (etcdserver: mvcc: required revision has been compacted)\n", Patience)
             .Should().BeTrue(child.Errors);
@@ -78,7 +78,7 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task ProgramOfAnInteractiveWatch_Fails_EndsWithError()
     {
-        using var child = ChildProcess.Start(Checkout.Ctl, ["--endpoints", member.Endpoint, "watch", "-i"]);
+        using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch wi -- false");
         var exit = child.WaitForExitAsync(Patience);
         while (!exit.IsCompleted)
@@ -93,10 +93,10 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     public async Task ReportThatCannotBeWritten_EndsWithIo()
     {
         var result = await ChildProcess.RunAsync(
-            Checkout.Ctl, ["--endpoints", member.Endpoint, "bench", "put", "--total", "1", "--report", "/no/such/folder/page.html"]);
+            Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "bench", "put", "--total", "1", "--report", "/no/such/folder/page.html"]);
         (result.ExitCode, result.Output).Should().Be((6, ""));
         result.Errors.Should().StartWith("Error: Could not find a part of the path");
     }
 
-    private async Task<int> RunAsync(params string[] words) => await new CtlRun().RunAsync(["--endpoints", member.Endpoint, .. words]);
+    private async Task<int> RunAsync(params string[] words) => await new CtlRun().RunAtAsync(member.Endpoint, words);
 }

@@ -35,6 +35,9 @@ internal sealed class CtlRun
 
     public async Task<int> RunAsync(params string[] words) => (int)await Ctl.Program.RunAsync([.. words], Environment, CancellationToken.None);
 
+    /// <summary>Runs a command at a member that answers, however busy the machine is.</summary>
+    public Task<int> RunAtAsync(string endpoint, params string[] words) => RunAsync([.. CtlWords.At(endpoint), .. words]);
+
     /// <summary>A command as it would be run, for parts of it.</summary>
     public Invocation Parse(params string[] words) =>
         new() { Line = CommandLine.Parse(CommandTree.Root, words), Environment = Environment, Stopping = CancellationToken.None };

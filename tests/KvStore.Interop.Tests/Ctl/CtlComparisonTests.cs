@@ -88,7 +88,7 @@ public sealed class CtlComparisonTests
         server.Start();
         await server.UntilReadyAsync();
         var endpoints = $"127.0.0.1:{FreePorts.Take(1)[0]},{server.Endpoint}";
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", endpoints, "put", "a", "b"])).Should().Be(new ProcessResult(0, "OK\n", ""));
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", endpoints, "get", "a"])).Should().Be(new ProcessResult(0, "a\nb\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "put", "a", "b"])).Should().Be(new ProcessResult(0, "OK\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "get", "a"])).Should().Be(new ProcessResult(0, "a\nb\n", ""));
     }
 }

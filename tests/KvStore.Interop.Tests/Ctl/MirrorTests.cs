@@ -33,7 +33,7 @@ public sealed class MirrorTests
         await source.Kv.PutAsync("other", "not under the prefix");
         await using var arriving = await destination.Watch.StartAsync(KeyRange.Prefix("d/"), new WatchOptions { From = new(1) });
 
-        string[] words = ["--endpoints", sourceServer.Endpoint, "make-mirror", destinationServer.Endpoint, "--prefix", "m/", "--dest-prefix", "d/", "--max-txn-ops", "7"];
+        string[] words = [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "m/", "--dest-prefix", "d/", "--max-txn-ops", "7"];
         using (var mirror = ChildProcess.Start(Checkout.Ctl, words))
         {
             await UntilAsync(arriving, "d/" + Number(CopiedCount - 1));
@@ -78,7 +78,7 @@ public sealed class MirrorTests
         using var destination = new KvClient(destinationServer.Endpoint);
         await source.Kv.PutAsync("p/p/a", "1");
         await using var arriving = await destination.Watch.StartAsync(KeyRange.All);
-        string[] words = ["--endpoints", sourceServer.Endpoint, "make-mirror", destinationServer.Endpoint, "--prefix", "p/"];
+        string[] words = [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "p/"];
         using (ChildProcess.Start(Checkout.Ctl, words))
             await UntilAsync(arriving, "p/p/a");
         using (ChildProcess.Start(Checkout.Ctl, [.. words, "--no-dest-prefix"]))
@@ -119,7 +119,7 @@ public sealed class MirrorTests
 
         using var mirror = ChildProcess.Start(Checkout.Ctl,
         [
-            "--endpoints", sourceServer.Endpoint, "make-mirror", destinationServer.Endpoint, "--dest-cacert", File("ca.crt"), "--dest-cert", File("client.crt"),
+            .. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--dest-cacert", File("ca.crt"), "--dest-cert", File("client.crt"),
             "--dest-key", File("client.key"), "--dest-insecure-transport=false", "--dest-user", "root", "--dest-password", "secret",
         ]);
         await source.Kv.PutAsync("a", "1");
@@ -141,7 +141,7 @@ public sealed class MirrorTests
         for (var number = 0; number < 4; number++)
             await source.Kv.PutAsync("a", "b");
         await source.Kv.CompactAsync(new Primitives.Revision(4));
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", server.Endpoint, "make-mirror", server.Endpoint, "--rev", "2"]);
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(server.Endpoint), "make-mirror", server.Endpoint, "--rev", "2"]);
         result.Should().Be(new ProcessResult(1, "", "Error: etcdserver: mvcc: required revision has been compacted\n"));
     }
 

@@ -54,9 +54,11 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     {
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints"))
             yield return $"--endpoints={(HasSchemes && _steps.Count % 2 == 1 ? "http://" : "")}{endpoint}";
-        // The default of 5 s is too short for a machine that runs all tests at once.
+        // The defaults of 2 and 5 s are too short for a machine that runs all tests at once. A login has the first of them.
         if (endpoint.Length > 0 && !line.Words.Contains("--command-timeout"))
             yield return "--command-timeout=25s";
+        if (endpoint.Length > 0 && !line.Words.Contains("--endpoints") && !line.SaysTls)
+            yield return "--dial-timeout=25s";
         foreach (var flag in cluster is null || line.SaysTls ? [] : cluster.TlsFlags)
             yield return flag;
     }

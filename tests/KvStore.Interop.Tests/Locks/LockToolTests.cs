@@ -126,10 +126,10 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
     private static string Program(string tool) => tool == "etcdctl" ? Checkout.Etcdctl : Checkout.Ctl;
 
     private static ChildProcess Start(string tool, ServerProcess member, params string[] arguments) =>
-        ChildProcess.Start(Program(tool), ["--endpoints", member.Endpoint, .. arguments]);
+        ChildProcess.Start(Program(tool), [.. CtlWords.At(member.Endpoint), .. arguments]);
 
     private static Task<ProcessResult> RunAsync(string tool, ServerProcess member, params string[] arguments) =>
-        ChildProcess.RunAsync(Program(tool), ["--endpoints", member.Endpoint, .. arguments]);
+        ChildProcess.RunAsync(Program(tool), [.. CtlWords.At(member.Endpoint), .. arguments]);
 
     /// <summary>The standard error output, without the JSON lines of Go's client.</summary>
     private static string Said(ChildProcess child) => string.Concat(child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n"));

@@ -109,5 +109,5 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         return JsonDocument.Parse(result.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
     }
 
-    private Task<ProcessResult> CtlAsync(params string[] arguments) => ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, .. arguments]);
+    private Task<ProcessResult> CtlAsync(params string[] arguments) => ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
 }

@@ -80,6 +80,7 @@ internal sealed class TlsCluster : IDisposable
         [
             "--endpoints", string.Join(',', Members.Select(Url)),
             "--cacert", tls.CaFile!, "--cert", tls.CertificateFile!, "--key", tls.KeyFile!,
+            "--dial-timeout=10s", "--command-timeout=10s",
         ];
     }
 
