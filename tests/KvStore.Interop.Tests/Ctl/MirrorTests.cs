@@ -47,7 +47,7 @@ public sealed class MirrorTests
             await mirror.WaitForExitAsync(Patience);
             // The destination's answer to the last transaction may have been on its way: then it is mirrored again.
             var revision = (await source.Kv.GetAsync("m/z"))!.ModRevision.Value;
-            if (mirror.Errors.Contains($"revision {revision - 1}:", StringComparison.Ordinal))
+            if (mirror.Errors.Contains($"revision {revision - 1};", StringComparison.Ordinal))
                 revision--;
             // As a shell says it of etcdctl, which dies of the signal.
             (mirror.ExitCode, mirror.Output, mirror.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", $"mirrored up to revision {revision}; continue with --rev {revision + 1}\n"));
