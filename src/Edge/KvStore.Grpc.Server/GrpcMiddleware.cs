@@ -48,23 +48,25 @@ public sealed class GrpcMiddleware
 
     internal Task InvokeAsync(HttpContext context, RequestDelegate next, bool isNested)
     {
-        var request = context.Request;
+        var features = context.Features;
+        var request = features.Find<IHttpRequestFeature>()!;
         if (!HttpProtocol.IsHttp2(request.Protocol))
             return next(context);
-        ClientGuard.OnBegun(context.Features);
+        ClientGuard.OnBegun(features);
 
-        var path = request.Path.Value ?? "";
+        var (path, headers) = (request.Path, request.Headers);
+        string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
-        if (!GrpcHeaders.IsGrpcContentType(request.ContentType))
-            return isMethod ? Refuse(context, StatusCodes.Status415UnsupportedMediaType, GrpcTexts.InvalidContentType(request.ContentType ?? "")) : next(context);
+        if (!GrpcHeaders.IsGrpcContentType(contentType))
+            return isMethod ? Refuse(context, StatusCodes.Status415UnsupportedMediaType, GrpcTexts.InvalidContentType(contentType ?? "")) : next(context);
         if (!HttpMethods.IsPost(request.Method))
             return Refuse(context, StatusCodes.Status405MethodNotAllowed, GrpcTexts.NotPost(request.Method));
         if (entry is null)
             return Refuse(context, StatusCodes.Status200OK, _table.UnknownPath(path));
 
-        if (!TryReadTimeout(request.Headers, out var timeout, out var refusal) || !TryReadMetadata(request.Headers, out refusal))
+        if (!TryReadTimeout(headers, out var timeout, out var refusal) || !TryReadMetadata(headers, out refusal))
             return Refuse(context, StatusCodes.Status400BadRequest, refusal);
-        return RunAsync(new GrpcCall(this, context, isNested ? entry.Uncounted() : entry) { Timeout = timeout, IsNested = isNested });
+        return RunAsync(new GrpcCall(this, context, headers, contentType!, isNested ? entry.Uncounted() : entry) { Timeout = timeout, IsNested = isNested });
     }
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
@@ -90,8 +92,6 @@ public sealed class GrpcMiddleware
             }
         }
 
-        if (!call.Http.Response.HasStarted)
-            call.SetContentType();
         End(call, status);
     }
 
@@ -109,7 +109,7 @@ public sealed class GrpcMiddleware
         // As in Go's server. The caller has given up already, so its request must have no effect.
         if (call.Timeout == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
-        var encoding = call.Http.Request.Headers.GrpcEncoding;
+        var encoding = call.Headers.GrpcEncoding;
         if (encoding.Count > 0 && encoding[0] is { Length: > 0 } name && name is not ("identity" or GzipMessage.Encoding))
             return GrpcTexts.NoDecompressor(name, isServer: true);
         return Options.Admit?.Invoke(call) ?? GrpcStatus.OK;
@@ -122,16 +122,14 @@ public sealed class GrpcMiddleware
         Interlocked.Decrement(ref _callsInFlight);
         if (call.Entry.OutlivesServer)
             Interlocked.Decrement(ref _finiteStreams);
-        WriteStatus(call.Http.Response, status);
+        WriteStatus(call.StatusHeaders(), status);
         CallSpans.End(call.Span, status);
         Options.OnFinished?.Invoke(call, status);
         call.ReleaseRequest();
     }
 
-    // Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.
-    private static void WriteStatus(HttpResponse response, in GrpcStatus status)
+    private static void WriteStatus(IHeaderDictionary target, in GrpcStatus status)
     {
-        var target = response.HasStarted ? response.HttpContext.Features.Get<IHttpResponseTrailersFeature>()!.Trailers : response.Headers;
         target.GrpcStatus = CodeText(status.Code);
         // Like Go's server, send the text even if it is empty. Some clients treat an answer without it as incomplete (Erlang's eetcd).
         target.GrpcMessage = PercentEncoding.Encode(status.Message);
@@ -143,7 +141,7 @@ public sealed class GrpcMiddleware
     {
         context.Response.StatusCode = httpStatus;
         context.Response.ContentType = GrpcHeaders.ContentType;
-        WriteStatus(context.Response, status);
+        WriteStatus(context.Response.Headers, status);
         return Task.CompletedTask;
     }
 

@@ -70,8 +70,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
 
     private static int WriteClient(GrpcCall call, Span<byte> destination)
     {
-        // The indexer is faster than the generic Get, above all in a native program.
-        if (call.Http.Features[typeof(IHttpConnectionFeature)] is not IHttpConnectionFeature { RemoteIpAddress: { } address } || !address.TryWriteBytes(destination, out var length))
+        if (call.Http.Features.Find<IHttpConnectionFeature>() is not { RemoteIpAddress: { } address } || !address.TryWriteBytes(destination, out var length))
             return 0;
         if (!address.IsIPv4MappedToIPv6)
             return length;

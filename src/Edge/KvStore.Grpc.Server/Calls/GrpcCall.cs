@@ -22,16 +22,21 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
 {
     private readonly GrpcMiddleware _middleware;
     private readonly HttpContext _http;
+    private readonly string _contentType;
+    private readonly bool _hasPlainType;
     private long _arrived;
     private IHttpRequestLifetimeFeature? _connection;
     private CallClock? _clock;
     private RequestBody? _request;
     private ResponseBody? _response;
 
-    internal GrpcCall(GrpcMiddleware middleware, HttpContext http, MethodEntry entry)
+    internal GrpcCall(GrpcMiddleware middleware, HttpContext http, IHeaderDictionary headers, string contentType, MethodEntry entry)
     {
         _middleware = middleware;
         _http = http;
+        _contentType = contentType;
+        _hasPlainType = contentType.Length == GrpcHeaders.ContentType.Length;
+        Headers = headers;
         Entry = entry;
         _arrived = middleware.Options.Time.GetTimestamp();
     }
@@ -107,6 +112,8 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
 
     internal MethodEntry Entry { get; }
 
+    internal IHeaderDictionary Headers { get; }
+
     internal GrpcMiddleware Middleware => _middleware;
 
     private bool StopsWithServer => Entry.Method.Shape != RpcShape.Unary && !Entry.OutlivesServer;
@@ -115,8 +122,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// The first value of a header, with one character per byte (see <see cref="MetadataText"/>); null if missing. The name must be in
     /// lower case.
     /// </summary>
-    public string? Header(string name) =>
-        _http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
+    public string? Header(string name) => Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
 
     /// <summary>Null if there is no listener for <see cref="CallSpans"/>.</summary>
     internal System.Diagnostics.Activity? Span { get; set; }
@@ -190,7 +196,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>The call of the package's context.</summary>
-    public static GrpcCall Of(ServerCallContext context) => (GrpcCall)context.GetHttpContext().Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
+    public static GrpcCall Of(ServerCallContext context) => (GrpcCall)context.GetHttpContext().Features.Find<IHttpRequestLifetimeFeature>()!;
 
     CancellationToken IHttpRequestLifetimeFeature.RequestAborted
     {
@@ -219,11 +225,21 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public async ValueTask FlushAsync() => await _response!.FlushAsync(CancellationToken.None).ConfigureAwait(false);
 
-    /// <summary>The answer has the content type of the request.</summary>
-    internal void SetContentType()
+    /// <summary>The answer has the content type of the request. The package sets only the plain one.</summary>
+    internal void KeepContentType()
     {
-        var contentType = _http.Request.ContentType!;
-        _http.Response.ContentType = contentType.Length == GrpcHeaders.ContentType.Length ? GrpcHeaders.ContentType : contentType;
+        if (!_hasPlainType)
+            _http.Response.ContentType = _contentType;
+    }
+
+    /// <summary>Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.</summary>
+    internal IHeaderDictionary StatusHeaders()
+    {
+        var response = _http.Response;
+        if (response.HasStarted)
+            return _http.Features.Find<IHttpResponseTrailersFeature>()!.Trailers;
+        response.ContentType = _hasPlainType ? GrpcHeaders.ContentType : _contentType;
+        return response.Headers;
     }
 
     /// <summary>The counted memory of a large answer; null for a small one.</summary>
@@ -244,22 +260,23 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>Lets Grpc.AspNetCore run the method. From here on, this type provides the request's lifetime and its bodies.</summary>
     internal Task RunMethodAsync()
     {
-        _connection = _http.Features.GetRequiredFeature<IHttpRequestLifetimeFeature>();
-        _request = new RequestBody(this);
-        _response = new ResponseBody(this);
-        _http.Features.Set<IHttpRequestLifetimeFeature>(this);
-        _http.Features.Set<IRequestBodyPipeFeature>(_request);
-        _http.Features.Set<IHttpResponseBodyFeature>(_response);
+        var features = _http.Features;
+        _connection = features.Find<IHttpRequestLifetimeFeature>()!;
+        _request = new RequestBody(this, features.Find<IRequestBodyPipeFeature>()?.Reader ?? _http.Request.BodyReader);
+        _response = new ResponseBody(this, features.Find<IHttpResponseBodyFeature>()!);
+        features.Replace<IHttpRequestLifetimeFeature>(this);
+        features.Replace<IRequestBodyPipeFeature>(_request);
+        features.Replace<IHttpResponseBodyFeature>(_response);
         // The call has its own timer. The package would create one for each call, even if it is answered at once.
         if (Timeout is not null)
-            _http.Request.Headers.GrpcTimeout = default;
+            Headers.GrpcTimeout = default;
         return Entry.Run(_http);
     }
 
     internal ValueTask EndAnswerAsync() => _response!.EndAsync();
 
     /// <summary>The status with which the method has ended.</summary>
-    internal GrpcStatus MethodStatus => StatusOf(_http.Features.GetRequiredFeature<IServerCallContextFeature>().ServerCallContext.Status);
+    internal GrpcStatus MethodStatus => StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
 
     internal void ReleaseRequest() => _request?.Release();
 

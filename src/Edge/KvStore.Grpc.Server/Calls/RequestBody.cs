@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Compression;
 using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Server;
@@ -11,12 +12,12 @@ namespace KvStore.Grpc.Server;
 /// compare its errors. For a method with a single request, the body ends after that message, without waiting for more data. A message is
 /// read in place or from shared memory, and is valid until the next one is read or the call ends.
 /// </summary>
-internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeFeature
+internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, IRequestBodyPipeFeature
 {
     /// <summary>The part that the package reads before a message: a flag for compression, and the length.</summary>
     private const int HeadBytes = 1 + sizeof(uint);
 
-    private readonly PipeReader _body = call.Http.Request.BodyReader;
+    private readonly PipeReader _body = body;
     private readonly bool _isSingle = call.Method.Shape is RpcShape.Unary or RpcShape.ServerStreaming;
     private ReadOnlySequence<byte> _rest;
     private byte[]? _rented;
@@ -28,24 +29,13 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
     /// <summary>The message that was read last, without its prefix; empty once its memory is given back.</summary>
     public ReadOnlyMemory<byte> Message { get; private set; }
 
-    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    // Not asynchronous itself, because most requests arrive together with their headers.
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         ReturnRented();
-        while (true)
-        {
-            if (_holdsBuffer && TryTake(out var message))
-                return new ReadResult(message, isCanceled: false, isCompleted: _isSingle);
-            if (_ended)
-                return End();
-
-            if (_holdsBuffer)
-                GiveBack();
-            if (!_body.TryRead(out var result))
-                result = await _body.ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken).ConfigureAwait(false);
-            _rest = result.Buffer;
-            _holdsBuffer = true;
-            _ended = result.IsCompleted;
-        }
+        if (!_holdsBuffer && !_ended && _body.TryRead(out var arrived))
+            Hold(arrived);
+        return _holdsBuffer && TryTake(out var message) ? new(Whole(message)) : ReadMoreAsync(cancellationToken);
     }
 
     public override bool TryRead(out ReadResult result) => throw new NotSupportedException("only asynchronous reads are supported");
@@ -80,6 +70,27 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
         OpenWindow();
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<ReadResult> ReadMoreAsync(CancellationToken cancellationToken)
+    {
+        while (!_ended)
+        {
+            if (_holdsBuffer)
+                GiveBack();
+            if (!_body.TryRead(out var result))
+                result = await _body.ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken).ConfigureAwait(false);
+            Hold(result);
+            if (TryTake(out var message))
+                return Whole(message);
+        }
+
+        return End();
+    }
+
+    private void Hold(in ReadResult read) => (_rest, _holdsBuffer, _ended) = (read.Buffer, true, read.IsCompleted);
+
+    private ReadResult Whole(in ReadOnlySequence<byte> message) => new(message, isCanceled: false, isCompleted: _isSingle);
+
     private void OpenWindow()
     {
         if (!_holdsBuffer)
@@ -111,7 +122,7 @@ internal sealed class RequestBody(GrpcCall call) : PipeReader, IRequestBodyPipeF
         message = flag switch
         {
             0 => InOnePiece(message),
-            1 when call.Http.Request.Headers.GrpcEncoding == GzipMessage.Encoding => Decompress(message.Slice(HeadBytes), max),
+            1 when call.Headers.GrpcEncoding == GzipMessage.Encoding => Decompress(message.Slice(HeadBytes), max),
             1 => throw new GrpcException(StatusCode.Internal, GrpcTexts.CompressedWithoutEncoding),
             _ => throw new GrpcException(GrpcTexts.UnexpectedFlag(flag)),
         };

@@ -10,12 +10,12 @@ namespace KvStore.Grpc.Server;
 /// other streams of the connection (a watch) can send in between (W9). The headers are sent with the first flush. If there is no message,
 /// they contain the status.
 /// </summary>
-internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBodyFeature
+internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature connection) : PipeWriter, IHttpResponseBodyFeature
 {
     /// <summary>The web server buffers up to this much of an answer, so that small messages of a watch are sent together.</summary>
     private const int DirectBytesMax = 2 * AnswerTurns.Bytes;
 
-    private readonly IHttpResponseBodyFeature _connection = call.Http.Features.GetRequiredFeature<IHttpResponseBodyFeature>();
+    private readonly IHttpResponseBodyFeature _connection = connection;
 
     // The memory last rented from the pipe, and how much of it is written but not reported to the pipe. Renting and reporting each take a
     // lock. For a hundred small events, that would cost more than the events themselves.
@@ -76,7 +76,7 @@ internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBod
     public void Write(EncodedAnswer answer, int length)
     {
         _counted++;
-        this.Write(answer.Head.Span);
+        Append(answer.Head.Span);
         if (length > AnswerTurns.Bytes)
         {
             _bytes += answer.Body.Length + answer.RestBytes;
@@ -84,9 +84,9 @@ internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBod
             return;
         }
 
-        this.Write(answer.Body.Span);
+        Append(answer.Body.Span);
         foreach (var piece in answer.Rest.Span)
-            this.Write(piece.Span);
+            Append(piece.Span);
         answer.OnSent();
     }
 
@@ -126,26 +126,12 @@ internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBod
     /// Called when the handler has written everything. A small answer is sent together with its status. A large answer must be flushed
     /// here: otherwise the web server would hold the rest after the call has ended, when it is no longer counted.
     /// </summary>
-    public async ValueTask EndAsync()
+    public ValueTask EndAsync()
     {
-        try
-        {
-            if (IsLarge)
-                call.OnLargeAnswer(_bytes);
-            if (_flushed < _bytes && call.Answer is not null)
-                await FlushAsync(CancellationToken.None).ConfigureAwait(false);
-        }
-        finally
-        {
-            TellFilled();
-            if (_framed is not null)
-                FramedAnswers.Leave(call.Http);
-            if (_bytes > 0)
-            {
-                call.Entry.Counters.OnSent(_flushed < _bytes ? _messages + Math.Max(_counted, 1) : _messages);
-                call.Middleware.OnSent(_bytes);
-            }
-        }
+        if (IsLarge || call.Answer is not null)
+            return EndLargeAsync();
+        End();
+        return ValueTask.CompletedTask;
     }
 
     public override void CancelPendingFlush() => _connection.Writer.CancelPendingFlush();
@@ -164,12 +150,47 @@ internal sealed class ResponseBody(GrpcCall call) : PipeWriter, IHttpResponseBod
     public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException("a gRPC answer cannot send files");
 
+    private async ValueTask EndLargeAsync()
+    {
+        try
+        {
+            if (IsLarge)
+                call.OnLargeAnswer(_bytes);
+            if (_flushed < _bytes)
+                await FlushAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+        finally
+        {
+            End();
+        }
+    }
+
+    private void End()
+    {
+        TellFilled();
+        if (_framed is not null)
+            FramedAnswers.Leave(call.Http);
+        if (_bytes == 0)
+            return;
+        call.Entry.Counters.OnSent(_flushed < _bytes ? _messages + Math.Max(_counted, 1) : _messages);
+        call.Middleware.OnSent(_bytes);
+    }
+
+    // The usual piece fits into the memory that is already rented.
+    private void Append(ReadOnlySpan<byte> piece)
+    {
+        if (_later is null && piece.TryCopyTo(_lent.Span[_filled..]))
+            Advance(piece.Length);
+        else
+            this.Write(piece);
+    }
+
     private void Begin()
     {
         if (_hasBegun)
             return;
         _hasBegun = true;
-        call.SetContentType();
+        call.KeepContentType();
         var started = _connection.StartAsync();
         if (!started.IsCompletedSuccessfully)
             started.GetAwaiter().GetResult();

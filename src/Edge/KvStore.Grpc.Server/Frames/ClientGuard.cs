@@ -38,7 +38,7 @@ internal sealed class ClientGuard : IDuplexPipe
     }
 
     /// <summary>Called when a request has got its thread.</summary>
-    public static void OnBegun(IFeatureCollection request) => request.Get<CallBacklog>()?.OnBegun();
+    public static void OnBegun(IFeatureCollection request) => request.Find<CallBacklog>()?.OnBegun();
 }
 
 /// <summary>
