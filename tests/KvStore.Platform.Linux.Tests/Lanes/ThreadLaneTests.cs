@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+
 namespace KvStore.Platform.Linux.Tests;
 
 public sealed class ThreadLaneTests
@@ -173,20 +175,44 @@ public sealed class ThreadLaneTests
         threads.Seen.Should().NotContain(Environment.CurrentManagedThreadId);
     }
 
-    [Fact]
-    public void Post_WhenTheLastBatchWasNotBrief_RunsOnTheLanesThread()
+    [Theory]
+    [InlineData(LaneRunPolicy.Callers, 1)]
+    [InlineData(LaneRunPolicy.AnyPoster, 2)]
+    public void Post_WhenTheLastBatchWasNotBrief_RunsOnTheLanesThread(LaneRunPolicy policy, int longBatches)
     {
         var threads = new Threads();
         using var factory = new ThreadLaneFactory(NoFatal, briefRun: TimeSpan.Zero);
-        var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, LaneRunPolicy.AnyPoster);
+        var lane = factory.Create("test", capacity: 8, batchMax: 8, threads, policy);
         factory.Start();
         for (var i = 1; i <= 1000; i++)
         {
             lane.TryPost(0).Should().BeTrue();
             SpinWait.SpinUntil(() => threads.Handled == i, TimeSpan.FromSeconds(60)).Should().BeTrue();
-            if (i > 1)
+            if (i > longBatches)
                 threads.Last.Should().NotBe(Environment.CurrentManagedThreadId);
         }
+    }
+
+    /// <summary>Each batch posts the next message, so there is always one more.</summary>
+    [Theory]
+    [InlineData(LaneRunPolicy.Callers, 1)]
+    [InlineData(LaneRunPolicy.AnyPoster, 5)]
+    public void Post_MessagesKeepComing_ThePosterHandlesOnlyAFewBatches(LaneRunPolicy policy, int batchesMax)
+    {
+        const int Chain = 20;
+        var chain = new PostsToItself();
+        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        chain.Lane = factory.Create("test", capacity: 8, batchMax: 8, chain, policy);
+        factory.Start();
+        // Until the lane's own thread has parked, it takes all of a chain.
+        while (!chain.Threads.Contains(Environment.CurrentManagedThreadId))
+        {
+            chain.Threads.Clear();
+            chain.Lane.TryPost(Chain).Should().BeTrue();
+            SpinWait.SpinUntil(() => chain.Threads.Count == Chain, TimeSpan.FromSeconds(60)).Should().BeTrue();
+        }
+
+        chain.Threads.Select(thread => thread == Environment.CurrentManagedThreadId).Should().Equal(Enumerable.Range(0, Chain).Select(batch => batch < batchesMax));
     }
 
     [Fact]
@@ -479,6 +505,21 @@ public sealed class ThreadLaneTests
             foreach (var message in batch)
                 next.TryPost(message).Should().BeTrue();
             Interlocked.Decrement(ref _inside);
+        }
+    }
+
+    /// <summary>Counts a number down, with one batch for each step.</summary>
+    private sealed class PostsToItself : ILaneHandler<int>
+    {
+        public ILane<int>? Lane { get; set; }
+
+        public ConcurrentQueue<int> Threads { get; } = [];
+
+        public void Handle(ReadOnlySpan<int> batch)
+        {
+            if (batch[0] > 1)
+                Lane!.TryPost(batch[0] - 1).Should().BeTrue();
+            Threads.Enqueue(Environment.CurrentManagedThreadId);
         }
     }
 

@@ -29,10 +29,21 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private const int LoneBatchesMin = 16;
 
     /// <summary>
+    /// How many brief batches in a row a sender handles for a lane that any thread may run. With many clients, a message often comes
+    /// during a batch. Waking the lane's thread for it cost 30 wake-ups per 1,000 ranges; with this, 2 are left (measured).
+    /// </summary>
+    private const int BatchesHereMax = 5;
+
+    /// <summary>
     /// Slots are allocated in chunks of this size, when they are first needed. Allocated at once, they would be large objects, 10 MB for
     /// all lanes. The garbage collector would then scan the whole heap during the start, and these objects in each later collection.
     /// </summary>
     private const int ChunkSlots = 512;
+
+    /// <summary>As many calls as one core handles in <see cref="GatherTime"/>, so the pause leaves no core without work.</summary>
+    private const int GatherCallsPerCoreMin = 32;
+
+    private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(1);
 
     private readonly Slot[]?[] _chunks;
     private readonly int _slots;
@@ -46,7 +57,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private readonly Thread _thread;
 
     private LanePositions _at;
-    private long _lastRun;
+    private int _longRuns;
     private int _loneBatches;
     private volatile bool _stopping;
     private volatile bool _isBroken;
@@ -107,7 +118,10 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     {
         try
         {
-            HandleBatch();
+            var left = _policy == LaneRunPolicy.AnyPoster ? BatchesHereMax : 1;
+            do
+                HandleBatch();
+            while (--left > 0 && _longRuns == 0 && HasNext);
         }
         catch (Exception exception)
         {
@@ -131,9 +145,17 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 
     private void RunOrWake(PostingThread poster)
     {
-        if (_lastRun > _briefRun || (_policy == LaneRunPolicy.LoneCallers && _loneBatches < LoneBatchesMin) || !LaneRuns.OfThisThread.TryAdd(this, _policy, poster))
+        if (!MayRunOnPoster || !LaneRuns.OfThisThread.TryAdd(this, _policy, poster))
             Wake();
     }
+
+    private bool MayRunOnPoster => _policy switch
+    {
+        // Its work is always short. One long batch only shows that a thread that it woke took the processor.
+        LaneRunPolicy.AnyPoster => _longRuns < 2,
+        LaneRunPolicy.LoneCallers => _longRuns == 0 && _loneBatches >= LoneBatchesMin,
+        _ => _longRuns == 0,
+    };
 
     private void Run()
     {
@@ -144,17 +166,35 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             while (!_isBroken)
             {
                 if (HandleBatch())
+                {
                     runs.RunTaken(this);
+                    if (_policy == LaneRunPolicy.LoneCallers)
+                        GatherIfCallsWait();
+                }
                 else if (_stopping && IsEmpty)
+                {
                     return;
+                }
                 else
+                {
                     WaitForMessages();
+                }
             }
         }
         catch (Exception exception)
         {
             Break(exception);
         }
+    }
+
+    /// <summary>
+    /// A sync costs as much processor time as ten puts, however few it covers. While the processors are far behind with calls, an answer
+    /// would wait for them anyway. So the lane pauses, and its next sync covers more messages.
+    /// </summary>
+    private static void GatherIfCallsWait()
+    {
+        if (ThreadPool.PendingWorkItemCount >= GatherCallsPerCoreMin * Environment.ProcessorCount)
+            Thread.Sleep(GatherTime);
     }
 
     private bool HandleBatch()
@@ -164,8 +204,8 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             return false;
         var begin = Stopwatch.GetTimestamp();
         _handler.Handle(_batch.AsSpan(0, count));
-        _lastRun = Stopwatch.GetTimestamp() - begin;
-        _loneBatches = count == 1 ? _loneBatches + 1 : 0;
+        _longRuns = Stopwatch.GetTimestamp() - begin > _briefRun ? Math.Min(_longRuns + 1, 2) : 0;
+        _loneBatches = count == 1 ? Math.Min(_loneBatches + 1, LoneBatchesMin) : 0;
         // Do not keep handled messages alive.
         _batch.AsSpan(0, count).Clear();
         return true;
@@ -265,7 +305,7 @@ internal interface IThreadLane : IDisposable
     /// </summary>
     void Wake();
 
-    /// <summary>Handles one batch on this thread. Then parks the lane again, or wakes its own thread if there are more messages.</summary>
+    /// <summary>Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if there are more messages.</summary>
     void RunHere();
 }
 
