@@ -153,8 +153,8 @@ need_kubernetes() {
     say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
 }
 
-# Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
-sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=0x8000000 dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
+# Without profiles of its own code, with less of it compiled twice, and with fewer collections, the compiler takes half the processor time.
+sdk() { DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=0x400 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=0x8000000 dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
 
 # ---- commands ---------------------------------------------------------------------------------------------------------
 

@@ -85,6 +85,8 @@ internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<strin
         start.Environment["SSL_CERT_FILE"] = start.Environment["SSL_CERT_DIR"] = "/dev/null";
         // A machine may prefer curves with which a handshake takes milliseconds; its settings are not what is tested.
         start.Environment["OPENSSL_CONF"] = "/dev/null";
+        // By default a method is compiled again after 30 calls, which takes a quarter of a short test program's time. The value is hexadecimal.
+        start.Environment["DOTNET_TC_CallCountThreshold"] = "2000";
         var process = Process.Start(start) ?? throw new InvalidOperationException("bash did not start");
         process.StandardInput.Close();
         return process;
