@@ -54,7 +54,8 @@ public sealed class GrpcMiddleware
             return next(context);
         ClientGuard.OnBegun(features);
 
-        var (path, headers) = (request.Path, request.Headers);
+        // CONNECT has no path.
+        var (path, headers) = (request.Path ?? "", request.Headers);
         string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
         if (!GrpcHeaders.IsGrpcContentType(contentType))

@@ -1,4 +1,6 @@
 using KvStore.Grpc.Server;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Tests;
 
@@ -61,6 +63,21 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([7]), contentType);
         answer.Status.Should().Be("0");
+    }
+
+    /// <summary>Kestrel gives a CONNECT request no path.</summary>
+    [Fact]
+    public async Task Request_WithoutAPath_IsPassedOn()
+    {
+        var http = new DefaultHttpContext();
+        http.Features.Set<IHttpRequestFeature>(new HttpRequestFeature { Protocol = HttpProtocol.Http2, Method = HttpMethods.Connect, Path = null! });
+        var passedOn = 0;
+        await new GrpcMiddleware(new GrpcServiceTable(), new GrpcMiddlewareOptions()).InvokeAsync(http, _ =>
+        {
+            passedOn++;
+            return Task.CompletedTask;
+        });
+        passedOn.Should().Be(1);
     }
 
     [Fact]
