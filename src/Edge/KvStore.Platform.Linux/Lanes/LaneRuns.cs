@@ -49,7 +49,7 @@ internal sealed class LaneRuns
             if (runs < RunsMax && own is not { HasNext: true })
             {
                 _running = lane;
-                lane.RunHere();
+                lane.RunHere(own);
             }
             else
             {

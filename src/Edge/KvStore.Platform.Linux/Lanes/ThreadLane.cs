@@ -114,14 +114,14 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 
     public void Wake() => _wake.Set();
 
-    public void RunHere()
+    public void RunHere(IThreadLane? own)
     {
         try
         {
             var left = _policy == LaneRunPolicy.AnyPoster ? BatchesHereMax : 1;
             do
                 HandleBatch();
-            while (--left > 0 && _longRuns == 0 && HasNext);
+            while (--left > 0 && _longRuns == 0 && HasNext && own is not { HasNext: true });
         }
         catch (Exception exception)
         {
@@ -168,7 +168,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
                 if (HandleBatch())
                 {
                     runs.RunTaken(this);
-                    if (_policy == LaneRunPolicy.LoneCallers)
+                    if (_policy == LaneRunPolicy.LoneCallers && _loneBatches == 0)
                         GatherIfCallsWait();
                 }
                 else if (_stopping && IsEmpty)
@@ -305,8 +305,11 @@ internal interface IThreadLane : IDisposable
     /// </summary>
     void Wake();
 
-    /// <summary>Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if there are more messages.</summary>
-    void RunHere();
+    /// <summary>
+    /// Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if there are more messages.
+    /// </summary>
+    /// <param name="own">The lane to which this thread belongs, if any. No further batch begins while that lane has a message.</param>
+    void RunHere(IThreadLane? own);
 }
 
 /// <summary>
