@@ -22,7 +22,9 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         await workload.PrepareAsync(plan, cancellationToken).ConfigureAwait(false);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _nextTurn = _started = plan.Time.GetTimestamp();
-        if (plan.Total is not null)
+        // Without a warm-up, the first call counts, too, so the count begins before any client runs.
+        var warmsUp = plan.Total is null && plan.WarmUp > TimeSpan.Zero;
+        if (!warmsUp)
             Begin();
         var random = new Prng(plan.Seed);
         var clients = Enumerable.Range(0, plan.Clients).Select(number =>
@@ -31,7 +33,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
             return Task.Run(() => ClientAsync(number, caller, ending.Token, plan.FinishesCalls ? cancellationToken : ending.Token), CancellationToken.None);
         }).ToArray();
         var all = Task.WhenAll(clients);
-        if (plan.Total is null)
+        if (warmsUp)
         {
             await ElapsedAsync(plan.WarmUp, all, cancellationToken).ConfigureAwait(false);
             Begin();

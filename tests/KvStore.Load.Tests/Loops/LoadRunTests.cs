@@ -121,12 +121,29 @@ public sealed class LoadRunTests : IDisposable
         });
 
         // Measuring begins when the call is under way, and its time is over at once.
-        var plan = Plan(clients: 1) with { Duration = TimeSpan.Zero, FinishesCalls = true, OnMeasuring = begins => called.Task.Wait(begins ? Timeout.Infinite : 0) };
+        var plan = Plan(clients: 1) with
+        {
+            WarmUp = TimeSpan.FromTicks(1), Duration = TimeSpan.Zero, FinishesCalls = true, OnMeasuring = begins => called.Task.Wait(begins ? Timeout.Infinite : 0),
+        };
         var run = new LoadRun(load, plan).RunAsync(CancellationToken.None);
         answer.SetResult(9);
         var result = await run;
 
         (result.Done, result.BytesReceived).Should().Be((1, 9L));
+    }
+
+    [Fact]
+    public async Task Run_WithoutAWarmUp_CountsEveryCall()
+    {
+        var calls = 0;
+        var load = new FakeWorkload((_, _, _) => new ValueTask<long>(Interlocked.Increment(ref calls)));
+        // A client that already runs has time for a call before the count begins.
+        var plan = Plan(clients: 1) with
+        {
+            WarmUp = TimeSpan.Zero, Duration = TimeSpan.Zero, FinishesCalls = true, OnMeasuring = _ => SpinWait.SpinUntil(() => Volatile.Read(ref calls) > 0, 100),
+        };
+
+        (await new LoadRun(load, plan).RunAsync(CancellationToken.None)).Done.Should().Be(calls);
     }
 
     // The run's own token follows the caller's a moment later.
