@@ -153,8 +153,8 @@ need_kubernetes() {
     say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
 }
 
-# Without profiles of its own code, with less of it compiled twice, and with fewer collections, the compiler takes half the processor time.
-sdk() { DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=0x400 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=0x8000000 dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
+# Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
+sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
 
 # ---- commands ---------------------------------------------------------------------------------------------------------
 
@@ -176,6 +176,8 @@ build() {
 # $1 = project, $2 = its name, $3 = folder
 ahead_of_time() {
   local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
+  # The native compiler keeps most of what it allocates, so collecting often gains nothing.
+  local young_bytes=0x20000000
   need_linker
   sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; command -v clang gcc; } | sha256sum)
   if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
