@@ -53,7 +53,7 @@ public sealed class SessionTests(Members members)
     public async Task Session_WhoseClientIsDisposedFirst_EndsAllTheSame()
     {
         var client = members.Connect(Members.Ours);
-        await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(1));
+        await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(600));
         client.Dispose();
         (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.NotRenewed);
     }

@@ -31,7 +31,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     [Fact]
     public async Task Perf_PutsAtItsRate_AndNotFaster()
     {
-        using var cluster = new CheckedCluster(new CtlRun().Parse("--endpoints", member.Endpoint, "check", "perf"), ClientCount);
+        using var cluster = new CheckedCluster(new CtlRun().Parse([.. CtlWords.At(member.Endpoint), "check", "perf"]), ClientCount);
         var keys = new CheckKeys(GoText.ToBytes("rate/"), 256, 1024);
         var puts = new CheckPuts(cluster.Clients, keys);
         var run = new LoadRun(puts, puts.Plan(TimeProvider.System) with { RatePerSecond = 50, Pace = Pace.SharedTurns, Duration = TimeSpan.FromSeconds(1) });
@@ -85,7 +85,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
         var outside = new CtlRun();
         var call = new Invocation
         {
-            Line = CommandLine.Parse(CommandTree.Root, ["--endpoints", member.Endpoint, "check", "perf", "--prefix", "stopped/"]),
+            Line = CommandLine.Parse(CommandTree.Root, [.. CtlWords.At(member.Endpoint), "check", "perf", "--prefix", "stopped/"]),
             Environment = outside.Environment,
             Stopping = stopping.Token,
         };
@@ -103,7 +103,7 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     {
         try
         {
-            using var call = run.Parse(["--endpoints", member.Endpoint, .. words]);
+            using var call = run.Parse([.. CtlWords.At(member.Endpoint), .. words]);
             await check(call);
             return true;
         }

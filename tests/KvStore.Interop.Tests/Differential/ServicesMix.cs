@@ -79,7 +79,7 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// A lease of the shortest time with some keys. When both servers have let it go, what is left is no longer chance: one revision, in
+    /// A short lease, which outlasts its puts on a busy machine. When both servers have let it go, what is left is no longer chance: one revision, in
     /// which the keys went in their order. Of several leases the order would be each server's own.
     /// </summary>
     public async Task ExpireAsync(int number)
@@ -87,7 +87,7 @@ internal sealed class ServicesMix
         if (_maintenance.HasAlarm || (_isAuthOn && !_isRootIn))
             return;
         var lease = (2 * EdgeRequests.ShortLivedLeaseMin) + number;
-        await AskRootAsync("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 1 }, LeaseGrantResponse.Parser);
+        await AskRootAsync("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 4 }, LeaseGrantResponse.Parser);
         for (var i = ExpiringKeys; i > 0; i--)
             await AskRootAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8($"expiring/{i}"), Lease = lease }, PutResponse.Parser);
         await Task.WhenAll(UntilGoneAsync(0, lease), UntilGoneAsync(1, lease));

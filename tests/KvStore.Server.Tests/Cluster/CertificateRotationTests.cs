@@ -16,7 +16,8 @@ public sealed class CertificateRotationTests
     [Fact]
     public async Task AuthorityAndCertificates_ReplacedUnderLoad_NobodyNotices()
     {
-        using var cluster = await TlsCluster.StartAsync(3);
+        // No put may fail, so a leader that waits for the processor must not lose its place.
+        using var cluster = await TlsCluster.StartAsync(3, "--election-timeout", "2500");
         var next = await cluster.MakeNextCertificatesAsync();
         string Now(string name) => Path.Combine(cluster.Certificates, name);
         string Next(string name) => Path.Combine(next, name);

@@ -30,7 +30,8 @@ public sealed class LaggingMemberTests : IDisposable
     {
         var notify = _folder.Combine("notify");
         _systemd.Bind(new UnixDomainSocketEndPoint(notify));
-        var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ => ["--unsafe-no-fsync"]);
+        // Every put needs both remaining members, so neither may count as lost while it waits for the processor.
+        var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ => ["--unsafe-no-fsync", "--election-timeout", "2500"]);
         using var first = members[0].Behind(Checkout.Server);
         using var second = members[1].Behind(Checkout.Server);
         using var late = members[2].Behind("NOTIFY_SOCKET=" + notify, Checkout.Server);

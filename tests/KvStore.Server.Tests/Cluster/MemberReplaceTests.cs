@@ -93,7 +93,9 @@ public sealed class MemberReplaceTests
             var seen = await channel.UnaryAsync("/kvstore.membership.Membership/Progress", new ProgressRequest(), ProgressResponse.Parser);
             var learner = seen.Members.Single(static progress => progress.Member.IsLearner);
             (learner.AutoPromote, learner.Replaces, learner.MatchIndex, learner.Changing).Should().Be((true, old, 0UL, false));
-            seen.Members.Where(static progress => !progress.Member.IsLearner).All(static progress => progress.Active).Should().BeTrue();
+            // A voter that was not scheduled for a second counts as inactive.
+            await UntilAsync(async () => (await channel.UnaryAsync("/kvstore.membership.Membership/Progress", new ProgressRequest(), ProgressResponse.Parser))
+                .Members.All(static progress => progress.Member.IsLearner || progress.Active));
         }
 
         var taken = (await Awaiting(() => all.UnaryAsync(

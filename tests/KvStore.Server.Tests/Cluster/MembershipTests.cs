@@ -1,4 +1,6 @@
+using Google.Protobuf;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Server.Tests;
@@ -10,6 +12,9 @@ public sealed class MembershipTests
     private static readonly string[] ShortLog = ["--snapshot-count", "100", "--snapshot-catchup-entries", "50"];
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    /// <summary>A change of members is refused, before it is proposed, while one member is too busy to answer in a second.</summary>
+    private static readonly CallOptions UntilHealthy = new() { Repeat = RepeatRule.IfUnavailable };
 
     [Fact]
     public async Task FollowerFarBehind_ComesBackBySnapshotUnderLoad()
@@ -39,7 +44,7 @@ public sealed class MembershipTests
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url }, IsLearner = true }, MemberAddResponse.Parser);
+        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url }, IsLearner = true }, MemberAddResponse.Parser, UntilHealthy);
         var leader = await cluster.LeaderAsync();
         using var follower = cluster.Connect(cluster.Members.First(member => member != leader && member != joiner));
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
@@ -49,7 +54,7 @@ public sealed class MembershipTests
 
         joiner.Start();
         await joiner.UntilReadyAsync();
-        var promoted = await follower.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", promote, MemberPromoteResponse.Parser);
+        var promoted = await PromoteAsync(follower, promote, tooEarly.Status);
         promoted.Members.Single(member => member.ID == added.Member.ID).IsLearner.Should().BeFalse();
         Assert.All((await channel.MembersAsync()).Members, member => member.IsLearner.Should().BeFalse());
     }
@@ -70,7 +75,7 @@ public sealed class MembershipTests
         load.Start();
         await load.UntilAcknowledgedAsync(700, Patience);
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } }, MemberAddResponse.Parser);
+        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } }, MemberAddResponse.Parser, UntilHealthy);
         joiner.Start();
         await joiner.UntilReadyAsync();
         await joiner.UntilLoggedAsync("installed a snapshot");
@@ -84,7 +89,7 @@ public sealed class MembershipTests
         await joiner.KillAsync();
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await channel.UnaryAsync("/etcdserverpb.Cluster/MemberRemove", new MemberRemoveRequest { ID = added.Member.ID }, MemberRemoveResponse.Parser);
+        await channel.UnaryAsync("/etcdserverpb.Cluster/MemberRemove", new MemberRemoveRequest { ID = added.Member.ID }, MemberRemoveResponse.Parser, UntilHealthy);
         await joiner.Process.WaitForExitAsync(Patience);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
@@ -109,6 +114,25 @@ public sealed class MembershipTests
         lost.Process.ExitCode.Should().Be(1);
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));
-        await channel.PutAsync("still", "there");
+        // The lost member may have been the leader.
+        await channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("still") }, PutResponse.Parser, UntilHealthy);
+    }
+
+    /// <summary>A learner may be ready before its leader has heard of it.</summary>
+    private static async Task<MemberPromoteResponse> PromoteAsync(GrpcChannel channel, MemberPromoteRequest request, GrpcStatus tooEarly)
+    {
+        using var limit = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+        while (true)
+        {
+            try
+            {
+                return await channel.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", request, MemberPromoteResponse.Parser, UntilHealthy);
+            }
+            catch (GrpcException refused) when (refused.Status.Message == tooEarly.Message)
+            {
+                await poll.WaitForNextTickAsync(limit.Token);
+            }
+        }
     }
 }

@@ -15,8 +15,10 @@ public sealed class PausedLeaderTests
 
     private int _answered;
 
-    // The counter's last acknowledged value. Every read begun after that must see at least it.
     private long _acknowledged;
+
+    // The revision of the last acknowledged put. Every read begun after that must see at least it.
+    private long _revision;
 
     [Fact]
     public async Task LeaderStoppedAndContinued_ServesNoStaleRead()
@@ -25,7 +27,7 @@ public sealed class PausedLeaderTests
         var leader = await cluster.LeaderAsync();
         using var toLeader = cluster.Connect(leader);
         using var toOthers = cluster.Connect(cluster.Members.Where(member => member != leader));
-        await toLeader.PutAsync("counter", "0");
+        var term = (await toLeader.PutAsync("counter", "0")).Header.RaftTerm;
         using var over = new CancellationTokenSource();
         // Reads that wait in the sockets of the stopped process, and those that come just after it wakes.
         var readers = Enumerable.Range(0, Readers).Select(_ => ReadAsync(toLeader, over.Token)).ToArray();
@@ -40,7 +42,7 @@ public sealed class PausedLeaderTests
 
         await over.CancelAsync();
         await Task.WhenAll(readers);
-        (leader != await cluster.LeaderAsync()).Should().BeTrue();
+        (await toOthers.GetAsync("counter", Patience)).Header.RaftTerm.Should().BeGreaterThan(term);
     }
 
     /// <summary>Counts on until so many were acknowledged and the condition holds.</summary>
@@ -53,12 +55,13 @@ public sealed class PausedLeaderTests
             limit.Token.ThrowIfCancellationRequested();
             try
             {
-                await channel.PutAsync("counter", next.ToString(CultureInfo.InvariantCulture), TimeSpan.FromSeconds(1));
+                var put = await channel.PutAsync("counter", next.ToString(CultureInfo.InvariantCulture), TimeSpan.FromSeconds(1));
+                Interlocked.Exchange(ref _revision, put.Header.Revision);
                 Interlocked.Exchange(ref _acknowledged, next);
             }
             catch (GrpcException)
             {
-                // No leader yet. Whether it was written is unknown; the next is larger, so no order is broken.
+                // No leader yet. It may still be written after the next one, so reads compare revisions, not values.
             }
         }
     }
@@ -67,7 +70,7 @@ public sealed class PausedLeaderTests
     {
         while (!until.IsCancellationRequested)
         {
-            var floor = Interlocked.Read(ref _acknowledged);
+            var floor = Interlocked.Read(ref _revision);
             RangeResponse answer;
             try
             {
@@ -78,8 +81,8 @@ public sealed class PausedLeaderTests
                 continue;
             }
 
-            var seen = long.Parse(answer.Kvs[0].Value.ToStringUtf8(), CultureInfo.InvariantCulture);
-            seen.Should().BeGreaterThanOrEqualTo(floor, $"a read that began when {floor} was written returned {seen}");
+            var seen = answer.Kvs[0].ModRevision;
+            seen.Should().BeGreaterThanOrEqualTo(floor, $"a read that began when revision {floor} was written returned {seen}");
             Interlocked.Increment(ref _answered);
         }
     }

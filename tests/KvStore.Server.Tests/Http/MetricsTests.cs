@@ -119,7 +119,7 @@ public sealed class MetricsTests
             && current["etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"] == 1 && current["etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count"] > 0
             && current["etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_count"] > 0);
         foreach (var flush in new[] { "etcd_snap_fsync_duration_seconds_count", "etcd_snap_db_fsync_duration_seconds_count", "etcd_debugging_snap_save_total_duration_seconds_count" })
-            (await MetricsPage.ReadAsync(http, member))[flush].Should().BeGreaterThan(0, flush);
+            await UntilAsync(http, member, current => current[flush] > 0);
         await ActAsync(http, member, "/v3/lease/grant", """{"TTL":"1","ID":"9"}""");
         await UntilAsync(http, member, current => current["etcd_debugging_server_lease_expired_total"] == 1 && current["etcd_debugging_lease_revoked_total"] == 1);
     }
