@@ -18,6 +18,7 @@ internal static class Libc
 
     public const int LockExclusive = 2;
     public const int LockNonBlocking = 4;
+    public const int LockRelease = 8;
 
     public const int ErrorInterrupted = 4;
     public const int ErrorTryAgain = 11;

@@ -120,7 +120,7 @@ public sealed class OsFileSystem : IFileSystem
             throw StorageErrors.OfLastCall("open lock file", path);
         var handle = new SafeFileHandle(descriptor, ownsHandle: true);
         if (Libc.FileLock(handle, Libc.LockExclusive | Libc.LockNonBlocking) == 0)
-            return handle;
+            return new HeldLock(handle);
         var refusal = Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain
             ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
             : StorageErrors.OfLastCall("lock", path);
@@ -153,6 +153,20 @@ public sealed class OsFileSystem : IFileSystem
         catch (Exception exception) when (StorageErrors.Of(exception, act, path) is { } failure)
         {
             throw failure;
+        }
+    }
+
+    /// <summary>
+    /// Unlocks before it closes. A child process that is just starting has a copy of every descriptor, and would hold the lock until it runs
+    /// its program.
+    /// </summary>
+    private sealed class HeldLock(SafeFileHandle handle) : IDisposable
+    {
+        public void Dispose()
+        {
+            if (!handle.IsClosed)
+                _ = Libc.FileLock(handle, Libc.LockRelease);
+            handle.Dispose();
         }
     }
 }
