@@ -17,7 +17,7 @@ public abstract class FileSystemContract
 
     [Fact]
     public void Open_MissingFile_NotFound() =>
-        Assert.Equal(StorageFailure.NotFound, Assert.Throws<StorageException>(() => FileSystem.Open(Path("none"))).Failure);
+        Invoking(() => FileSystem.Open(Path("none"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
 
     [Fact]
     public void Create_ExistingFile_ReplacedByEmptyOne()
@@ -25,8 +25,8 @@ public abstract class FileSystemContract
         using (var first = FileSystem.Create(Path("a")))
             first.WriteAt(0, "old"u8);
         using var second = FileSystem.Create(Path("a"));
-        Assert.Equal(0, second.Length);
-        Assert.Equal(["a"], FileSystem.List(Root));
+        second.Length.Should().Be(0);
+        FileSystem.List(Root).Should().Equal(["a"]);
     }
 
     [Fact]
@@ -34,8 +34,8 @@ public abstract class FileSystemContract
     {
         using var file = FileSystem.Create(Path("a"));
         file.WriteAt(3, "xy"u8);
-        Assert.Equal(5, file.Length);
-        Assert.Equal([0, 0, 0, (byte)'x', (byte)'y'], ReadAll(file));
+        file.Length.Should().Be(5);
+        ReadAll(file).Should().Equal([0, 0, 0, (byte)'x', (byte)'y']);
     }
 
     [Fact]
@@ -44,9 +44,9 @@ public abstract class FileSystemContract
         using var file = FileSystem.Create(Path("a"));
         file.WriteAt(0, "abc"u8);
         var buffer = new byte[8];
-        Assert.Equal(2, file.ReadAt(1, buffer));
-        Assert.Equal(0, file.ReadAt(3, buffer));
-        Assert.Equal(0, file.ReadAt(100, buffer));
+        file.ReadAt(1, buffer).Should().Be(2);
+        file.ReadAt(3, buffer).Should().Be(0);
+        file.ReadAt(100, buffer).Should().Be(0);
     }
 
     [Fact]
@@ -55,7 +55,7 @@ public abstract class FileSystemContract
         using var first = FileSystem.Create(Path("a"));
         using var second = FileSystem.Open(Path("a"));
         first.WriteAt(0, "abc"u8);
-        Assert.Equal("abc"u8.ToArray(), ReadAll(second));
+        ReadAll(second).Should().Equal("abc"u8.ToArray());
     }
 
     [Fact]
@@ -64,10 +64,10 @@ public abstract class FileSystemContract
         using var file = FileSystem.Create(Path("a"));
         file.WriteAt(0, "abc"u8);
         file.Preallocate(9000);
-        Assert.Equal(9000, file.Length);
+        file.Length.Should().Be(9000);
         var content = ReadAll(file);
-        Assert.Equal("abc"u8.ToArray(), content[..3]);
-        Assert.All(content[3..], b => Assert.Equal(0, b));
+        content[..3].Should().Equal("abc"u8.ToArray());
+        content[3..].Should().OnlyContain(b => b == 0);
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public abstract class FileSystemContract
         using var file = FileSystem.Create(Path("a"));
         file.WriteAt(0, "abc"u8);
         file.Preallocate(1);
-        Assert.Equal("abc"u8.ToArray(), ReadAll(file));
+        ReadAll(file).Should().Equal("abc"u8.ToArray());
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public abstract class FileSystemContract
         file.WriteAt(0, "abcdef"u8);
         file.Truncate(2);
         file.Preallocate(6);
-        Assert.Equal([(byte)'a', (byte)'b', 0, 0, 0, 0], ReadAll(file));
+        ReadAll(file).Should().Equal([(byte)'a', (byte)'b', 0, 0, 0, 0]);
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public abstract class FileSystemContract
         file.WriteAt(0, "abc"u8);
         file.Sync();
         FileSystem.SyncDirectory(Root);
-        Assert.Equal("abc"u8.ToArray(), ReadAll(file));
+        ReadAll(file).Should().Equal("abc"u8.ToArray());
     }
 
     [Fact]
@@ -109,8 +109,8 @@ public abstract class FileSystemContract
         FileSystem.Rename(Path("a"), Path("b"));
         file.WriteAt(3, "er"u8);
         using var renamed = FileSystem.Open(Path("b"));
-        Assert.Equal("newer"u8.ToArray(), ReadAll(renamed));
-        Assert.Equal(["b"], FileSystem.List(Root));
+        ReadAll(renamed).Should().Equal("newer"u8.ToArray());
+        FileSystem.List(Root).Should().Equal(["b"]);
     }
 
     [Fact]
@@ -119,13 +119,13 @@ public abstract class FileSystemContract
         FileSystem.CreateDirectory(Path("d"));
         FileSystem.Create(Path("d/a")).Dispose();
         FileSystem.Rename(Path("d"), Path("e"));
-        Assert.Equal(["a"], FileSystem.List(Path("e")));
-        Assert.False(FileSystem.Exists(Path("d")));
+        FileSystem.List(Path("e")).Should().Equal(["a"]);
+        FileSystem.Exists(Path("d")).Should().BeFalse();
     }
 
     [Fact]
     public void Rename_MissingFile_NotFound() =>
-        Assert.Equal(StorageFailure.NotFound, Assert.Throws<StorageException>(() => FileSystem.Rename(Path("a"), Path("b"))).Failure);
+        Invoking(() => FileSystem.Rename(Path("a"), Path("b"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
 
     [Fact]
     public void Delete_OpenFile_NameIsGoneAndHandleStaysReadable()
@@ -133,8 +133,8 @@ public abstract class FileSystemContract
         using var file = FileSystem.Create(Path("a"));
         file.WriteAt(0, "abc"u8);
         FileSystem.Delete(Path("a"));
-        Assert.False(FileSystem.Exists(Path("a")));
-        Assert.Equal("abc"u8.ToArray(), ReadAll(file));
+        FileSystem.Exists(Path("a")).Should().BeFalse();
+        ReadAll(file).Should().Equal("abc"u8.ToArray());
     }
 
     [Fact]
@@ -146,19 +146,19 @@ public abstract class FileSystemContract
         foreach (var name in new[] { "b", "A", "a", "10", "9" })
             FileSystem.Create(Path(name)).Dispose();
         FileSystem.CreateDirectory(Path("Z"));
-        Assert.Equal(["10", "9", "A", "Z", "a", "b"], FileSystem.List(Root));
+        FileSystem.List(Root).Should().Equal(["10", "9", "A", "Z", "a", "b"]);
     }
 
     [Fact]
-    public void List_MissingDirectory_Empty() => Assert.Empty(FileSystem.List(Path("none")));
+    public void List_MissingDirectory_Empty() => FileSystem.List(Path("none")).Should().BeEmpty();
 
     [Fact]
     public void CreateDirectory_Nested_AllExist()
     {
         FileSystem.CreateDirectory(Path("x/y/z"));
         FileSystem.CreateDirectory(Path("x/y/z"));
-        Assert.True(FileSystem.Exists(Path("x/y/z")));
-        Assert.Equal(["y"], FileSystem.List(Path("x")));
+        FileSystem.Exists(Path("x/y/z")).Should().BeTrue();
+        FileSystem.List(Path("x")).Should().Equal(["y"]);
     }
 
     [Fact]
@@ -167,20 +167,20 @@ public abstract class FileSystemContract
         FileSystem.CreateDirectory(Path("x/y"));
         FileSystem.Create(Path("x/y/a")).Dispose();
         FileSystem.DeleteDirectory(Path("x"));
-        Assert.False(FileSystem.Exists(Path("x")));
+        FileSystem.Exists(Path("x")).Should().BeFalse();
         FileSystem.DeleteDirectory(Path("x"));
     }
 
     [Fact]
     public void SyncDirectory_Missing_IsAFailure() =>
-        Assert.Throws<StorageException>(() => FileSystem.SyncDirectory(Path("none")));
+        Invoking(() => FileSystem.SyncDirectory(Path("none"))).Should().ThrowExactly<StorageException>();
 
     // D12
     [Fact]
     public void Lock_HeldTwice_SecondIsRefusedUntilReleased()
     {
         var held = FileSystem.Lock(Path("LOCK"));
-        Assert.Equal(StorageFailure.Locked, Assert.Throws<StorageException>(() => FileSystem.Lock(Path("LOCK"))).Failure);
+        Invoking(() => FileSystem.Lock(Path("LOCK"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
         held.Dispose();
         FileSystem.Lock(Path("LOCK")).Dispose();
     }
@@ -188,7 +188,7 @@ public abstract class FileSystemContract
     private static byte[] ReadAll(IFile file)
     {
         var content = new byte[file.Length];
-        Assert.Equal(content.Length, file.ReadAt(0, content));
+        file.ReadAt(0, content).Should().Be(content.Length);
         return content;
     }
 }

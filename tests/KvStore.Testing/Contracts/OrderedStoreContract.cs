@@ -17,8 +17,8 @@ public abstract class OrderedStoreContract
     {
         using var store = Provider.Open(NewDirectory());
         var destination = new ByteWriter();
-        Assert.False(store.TryGet("absent"u8, destination));
-        Assert.Equal(0, destination.WrittenCount);
+        store.TryGet("absent"u8, destination).Should().BeFalse();
+        destination.WrittenCount.Should().Be(0);
     }
 
     [Fact]
@@ -28,8 +28,8 @@ public abstract class OrderedStoreContract
         Put(store, "a", "1");
         var destination = new ByteWriter();
         destination.Write("before:"u8);
-        Assert.True(store.TryGet("a"u8, destination));
-        Assert.Equal("before:1", Encoding.UTF8.GetString(destination.WrittenSpan));
+        store.TryGet("a"u8, destination).Should().BeTrue();
+        Encoding.UTF8.GetString(destination.WrittenSpan).Should().Be("before:1");
     }
 
     [Fact]
@@ -37,7 +37,7 @@ public abstract class OrderedStoreContract
     {
         using var store = Provider.Open(NewDirectory());
         Put(store, "a", "");
-        Assert.Equal("", Get(store, "a"));
+        Get(store, "a").Should().Be("");
     }
 
     [Fact]
@@ -51,8 +51,8 @@ public abstract class OrderedStoreContract
         store.Write(batch);
         store.Flush();
         var destination = new ByteWriter();
-        Assert.True(store.TryGet("large"u8, destination));
-        Assert.True(destination.WrittenSpan.SequenceEqual(value));
+        store.TryGet("large"u8, destination).Should().BeTrue();
+        destination.WrittenSpan.SequenceEqual(value).Should().BeTrue();
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public abstract class OrderedStoreContract
         batch.Delete("c"u8);
         batch.Put("c"u8, "1"u8);
         store.Write(batch);
-        Assert.Equal("a=2 c=1", All(store));
+        All(store).Should().Be("a=2 c=1");
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public abstract class OrderedStoreContract
         using var store = Provider.Open(NewDirectory());
         Put(store, "a", "1");
         store.Write(new StoreBatch());
-        Assert.Equal("a=1", All(store));
+        All(store).Should().Be("a=1");
     }
 
     [Fact]
@@ -90,7 +90,7 @@ public abstract class OrderedStoreContract
         batch.Delete("a"u8);
         batch.Put("b"u8, "2"u8);
         store.Write(batch);
-        Assert.Equal("b=2", All(store));
+        All(store).Should().Be("b=2");
     }
 
     [Fact]
@@ -110,12 +110,12 @@ public abstract class OrderedStoreContract
         {
             while (scan.MoveNext())
             {
-                Assert.True(scan.Key.SequenceEqual(scan.Value));
+                scan.Key.SequenceEqual(scan.Value).Should().BeTrue();
                 seen.Add(scan.Key.ToArray());
             }
         }
 
-        Assert.Equal(keys, seen);
+        seen.Should().Equal(keys, static (one, other) => one.AsSpan().SequenceEqual(other));
     }
 
     [Fact]
@@ -124,14 +124,14 @@ public abstract class OrderedStoreContract
         using var store = Provider.Open(NewDirectory());
         foreach (var key in new[] { "a", "b", "b1", "c" })
             Put(store, key, "1");
-        Assert.Equal("b=1 b1=1", Text(store.Scan("b"u8, "c"u8)));
-        Assert.Equal("b1=1 c=1", Text(store.Scan("b0"u8, "d"u8)));
-        Assert.Equal("b=1 b1=1 c=1", Text(store.Scan("b"u8, [])));
-        Assert.Equal("", Text(store.Scan("b"u8, "b"u8)));
-        Assert.Equal("", Text(store.Scan("c"u8, "b"u8)));
-        Assert.Equal("", Text(store.Scan("d"u8, [])));
-        Assert.Equal("b=1 b1=1", Text(store.ScanAhead("b"u8, "c"u8)));
-        Assert.Equal("", Text(store.ScanAhead("d"u8, [])));
+        Text(store.Scan("b"u8, "c"u8)).Should().Be("b=1 b1=1");
+        Text(store.Scan("b0"u8, "d"u8)).Should().Be("b1=1 c=1");
+        Text(store.Scan("b"u8, [])).Should().Be("b=1 b1=1 c=1");
+        Text(store.Scan("b"u8, "b"u8)).Should().Be("");
+        Text(store.Scan("c"u8, "b"u8)).Should().Be("");
+        Text(store.Scan("d"u8, [])).Should().Be("");
+        Text(store.ScanAhead("b"u8, "c"u8)).Should().Be("b=1 b1=1");
+        Text(store.ScanAhead("d"u8, [])).Should().Be("");
     }
 
     [Fact]
@@ -148,8 +148,8 @@ public abstract class OrderedStoreContract
         batch.Put("bb"u8, "new"u8);
         store.Write(batch);
         store.Flush();
-        Assert.Equal("a=old b=old c=old", Text(scan));
-        Assert.Equal("a=new bb=new", All(store));
+        Text(scan).Should().Be("a=old b=old c=old");
+        All(store).Should().Be("a=new bb=new");
     }
 
     [Fact]
@@ -158,9 +158,9 @@ public abstract class OrderedStoreContract
         using var store = Provider.Open(NewDirectory());
         Put(store, "a", "1");
         using var scan = store.Scan([], []);
-        Assert.True(scan.MoveNext());
-        Assert.False(scan.MoveNext());
-        Assert.False(scan.MoveNext());
+        scan.MoveNext().Should().BeTrue();
+        scan.MoveNext().Should().BeFalse();
+        scan.MoveNext().Should().BeFalse();
     }
 
     [Fact]
@@ -176,7 +176,7 @@ public abstract class OrderedStoreContract
         }
 
         using var reopened = Provider.Open(directory);
-        Assert.Equal("a=1 b=2", All(reopened));
+        All(reopened).Should().Be("a=1 b=2");
     }
 
     [Fact]
@@ -184,10 +184,10 @@ public abstract class OrderedStoreContract
     {
         var directory = NewDirectory();
         using var store = Provider.Open(directory);
-        var refused = Assert.Throws<StorageException>(() => Provider.Open(directory));
-        Assert.Equal(StorageFailure.Locked, refused.Failure);
+        var refused = Invoking(() => Provider.Open(directory)).Should().ThrowExactly<StorageException>().Which;
+        refused.Failure.Should().Be(StorageFailure.Locked);
         Put(store, "a", "1");
-        Assert.Equal("a=1", All(store));
+        All(store).Should().Be("a=1");
     }
 
     [Fact]
@@ -197,8 +197,8 @@ public abstract class OrderedStoreContract
         using var two = Provider.Open(NewDirectory());
         Put(one, "a", "1");
         Put(two, "b", "2");
-        Assert.Equal("a=1", All(one));
-        Assert.Equal("b=2", All(two));
+        All(one).Should().Be("a=1");
+        All(two).Should().Be("b=2");
     }
 
     [Fact]
@@ -213,8 +213,8 @@ public abstract class OrderedStoreContract
         Put(store, "c", "3");
         using var opened = Provider.Open(copy);
         Put(opened, "d", "4");
-        Assert.Equal("a=1 b=2 d=4", All(opened));
-        Assert.Equal("a=1 b=2 c=3", All(store));
+        All(opened).Should().Be("a=1 b=2 d=4");
+        All(store).Should().Be("a=1 b=2 c=3");
     }
 
     [Fact]
@@ -224,7 +224,7 @@ public abstract class OrderedStoreContract
         using var store = Provider.Open(NewDirectory());
         store.Checkpoint(copy);
         using var opened = Provider.Open(copy);
-        Assert.Equal("", All(opened));
+        All(opened).Should().Be("");
     }
 
     [Fact]
@@ -239,9 +239,9 @@ public abstract class OrderedStoreContract
 
         using var store = Provider.Open(NewDirectory());
         Put(store, "a", "1");
-        Assert.Throws<StorageException>(() => store.Checkpoint(taken));
+        Invoking(() => store.Checkpoint(taken)).Should().ThrowExactly<StorageException>();
         using var untouched = Provider.Open(taken);
-        Assert.Equal("other=1", All(untouched));
+        All(untouched).Should().Be("other=1");
     }
 
     [Fact]
@@ -256,7 +256,7 @@ public abstract class OrderedStoreContract
 
         Provider.Destroy(directory);
         using var reopened = Provider.Open(directory);
-        Assert.Equal("", All(reopened));
+        All(reopened).Should().Be("");
     }
 
     [Fact]
@@ -269,9 +269,9 @@ public abstract class OrderedStoreContract
         using var store = Provider.Open(directory);
         Put(store, "a", "1");
         store.Flush();
-        var refused = Assert.Throws<StorageException>(() => Provider.Destroy(directory));
-        Assert.Equal(StorageFailure.Locked, refused.Failure);
-        Assert.Equal("a=1", All(store));
+        var refused = Invoking(() => Provider.Destroy(directory)).Should().ThrowExactly<StorageException>().Which;
+        refused.Failure.Should().Be(StorageFailure.Locked);
+        All(store).Should().Be("a=1");
     }
 
     [Fact]
@@ -282,7 +282,7 @@ public abstract class OrderedStoreContract
         var batch = new StoreBatch();
         batch.Put("a"u8, new byte[1 << 20]);
         store.Write(batch);
-        Assert.True(store.Sizes.TotalBytes >= before.TotalBytes + (1 << 20));
+        store.Sizes.TotalBytes.Should().BeGreaterThanOrEqualTo(before.TotalBytes + (1 << 20));
     }
 
     [Fact]
@@ -292,10 +292,10 @@ public abstract class OrderedStoreContract
         Put(store, "a", "1");
         store.Dispose();
         store.Dispose();
-        Assert.Throws<ObjectDisposedException>(() => Put(store, "b", "2"));
-        Assert.Throws<ObjectDisposedException>(() => store.TryGet("a"u8, new ByteWriter()));
-        Assert.Throws<ObjectDisposedException>(() => store.Scan([], []));
-        Assert.Throws<ObjectDisposedException>(store.Flush);
+        Invoking(() => Put(store, "b", "2")).Should().ThrowExactly<ObjectDisposedException>();
+        Invoking(() => store.TryGet("a"u8, new ByteWriter())).Should().ThrowExactly<ObjectDisposedException>();
+        Invoking(() => store.Scan([], [])).Should().ThrowExactly<ObjectDisposedException>();
+        Invoking(store.Flush).Should().ThrowExactly<ObjectDisposedException>();
     }
 
     /// <summary>Goal: readers on other threads see whole batches in the order they were written. Each batch writes its number under two keys.</summary>
