@@ -216,6 +216,28 @@ public sealed class ThreadLaneTests
     }
 
     [Fact]
+    public void Post_FromALaneThatGetsAMessage_ItsThreadHandlesOnlyOneBatchOfTheOther()
+    {
+        const int Chain = 20;
+        var chain = new PostsToItself();
+        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        chain.Lane = factory.Create("other", capacity: 8, batchMax: 8, chain, LaneRunPolicy.AnyPoster);
+        using var relay = new Relay { Next = chain.Lane, StopAt = Chain };
+        var own = factory.Create("own", capacity: 64, batchMax: 64, relay, LaneRunPolicy.OwnThread);
+        chain.OnBatch = () => own.TryPost(Chain);
+        factory.Start();
+        // Until the other lane's thread has parked, it takes all of a chain.
+        while (!chain.Threads.Contains(relay.Thread))
+        {
+            chain.Threads.Clear();
+            SpinWait.SpinUntil(() => own.TryPost(Chain - 1));
+            SpinWait.SpinUntil(() => chain.Threads.Count == Chain, TimeSpan.FromSeconds(60)).Should().BeTrue();
+        }
+
+        chain.Threads.Select(thread => thread == relay.Thread).Should().Equal(Enumerable.Range(0, Chain).Select(batch => batch == 0));
+    }
+
+    [Fact]
     public void Post_ManyPostersAndParkedLanes_OneAtATimeInOrderAndAfterThePostersBatch()
     {
         const int Posters = 4;
@@ -515,8 +537,11 @@ public sealed class ThreadLaneTests
 
         public ConcurrentQueue<int> Threads { get; } = [];
 
+        public Action? OnBatch { get; set; }
+
         public void Handle(ReadOnlySpan<int> batch)
         {
+            OnBatch?.Invoke();
             if (batch[0] > 1)
                 Lane!.TryPost(batch[0] - 1).Should().BeTrue();
             Threads.Enqueue(Environment.CurrentManagedThreadId);

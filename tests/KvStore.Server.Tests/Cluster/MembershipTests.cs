@@ -13,8 +13,8 @@ public sealed class MembershipTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    /// <summary>A change of members is refused, before it is proposed, while one member is too busy to answer in a second.</summary>
-    private static readonly CallOptions UntilHealthy = new() { Repeat = RepeatRule.IfUnavailable };
+    /// <summary>A change of members is refused so, before it is proposed, while one member is too busy to answer in a second.</summary>
+    private const string Unhealthy = "etcdserver: unhealthy cluster";
 
     [Fact]
     public async Task FollowerFarBehind_ComesBackBySnapshotUnderLoad()
@@ -44,7 +44,7 @@ public sealed class MembershipTests
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url }, IsLearner = true }, MemberAddResponse.Parser, UntilHealthy);
+        var added = await ChangeAsync(channel, "MemberAdd", new MemberAddRequest { PeerURLs = { url }, IsLearner = true }, MemberAddResponse.Parser, Unhealthy);
         var leader = await cluster.LeaderAsync();
         using var follower = cluster.Connect(cluster.Members.First(member => member != leader && member != joiner));
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
@@ -54,7 +54,8 @@ public sealed class MembershipTests
 
         joiner.Start();
         await joiner.UntilReadyAsync();
-        var promoted = await PromoteAsync(follower, promote, tooEarly.Status);
+        // A learner may be ready before its leader has heard of it.
+        var promoted = await ChangeAsync(follower, "MemberPromote", promote, MemberPromoteResponse.Parser, Unhealthy, tooEarly.Status.Message);
         promoted.Members.Single(member => member.ID == added.Member.ID).IsLearner.Should().BeFalse();
         Assert.All((await channel.MembersAsync()).Members, member => member.IsLearner.Should().BeFalse());
     }
@@ -75,7 +76,7 @@ public sealed class MembershipTests
         load.Start();
         await load.UntilAcknowledgedAsync(700, Patience);
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await channel.UnaryAsync("/etcdserverpb.Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } }, MemberAddResponse.Parser, UntilHealthy);
+        var added = await ChangeAsync(channel, "MemberAdd", new MemberAddRequest { PeerURLs = { url } }, MemberAddResponse.Parser, Unhealthy);
         joiner.Start();
         await joiner.UntilReadyAsync();
         await joiner.UntilLoggedAsync("installed a snapshot");
@@ -89,7 +90,7 @@ public sealed class MembershipTests
         await joiner.KillAsync();
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await channel.UnaryAsync("/etcdserverpb.Cluster/MemberRemove", new MemberRemoveRequest { ID = added.Member.ID }, MemberRemoveResponse.Parser, UntilHealthy);
+        await ChangeAsync(channel, "MemberRemove", new MemberRemoveRequest { ID = added.Member.ID }, MemberRemoveResponse.Parser, Unhealthy);
         await joiner.Process.WaitForExitAsync(Patience);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
@@ -115,23 +116,26 @@ public sealed class MembershipTests
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));
         // The lost member may have been the leader.
-        await channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("still") }, PutResponse.Parser, UntilHealthy);
+        await channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("still") }, PutResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
     }
 
-    /// <summary>A learner may be ready before its leader has heard of it.</summary>
-    private static async Task<MemberPromoteResponse> PromoteAsync(GrpcChannel channel, MemberPromoteRequest request, GrpcStatus tooEarly)
+    /// <summary>Repeats a change only after the named refusals, and only a few times, so that a refusal that stays fails the test.</summary>
+    private static async Task<TAnswer> ChangeAsync<TRequest, TAnswer>(
+        GrpcChannel channel, string method, TRequest request, MessageParser<TAnswer> answers, params string[] passing)
+        where TRequest : IMessage<TRequest>
+        where TAnswer : IMessage<TAnswer>
     {
-        using var limit = new CancellationTokenSource(Patience);
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-        while (true)
+        const int AttemptsMax = 20;
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(500));
+        for (var attempt = 1; ; attempt++)
         {
             try
             {
-                return await channel.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", request, MemberPromoteResponse.Parser, UntilHealthy);
+                return await channel.UnaryAsync("/etcdserverpb.Cluster/" + method, request, answers);
             }
-            catch (GrpcException refused) when (refused.Status.Message == tooEarly.Message)
+            catch (GrpcException refused) when (attempt < AttemptsMax && passing.Contains(refused.Status.Message))
             {
-                await poll.WaitForNextTickAsync(limit.Token);
+                await poll.WaitForNextTickAsync();
             }
         }
     }
