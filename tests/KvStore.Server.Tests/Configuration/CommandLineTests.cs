@@ -65,5 +65,6 @@ public sealed class CommandLineTests
     {
         ServerCommandLine.Read(["-h"]).Action.Should().Be(CommandLineAction.Help);
         ServerCommandLine.Read(["--version"]).Action.Should().Be(CommandLineAction.Version);
+        ServerCommandLine.Read(["--version=false"]).Action.Should().Be(CommandLineAction.Serve);
     }
 }

@@ -30,8 +30,13 @@ internal static class ServerCommandLine
                 throw new ConfigurationException($"bad flag syntax: {word}", 2);
             if (name is "h" or "help")
                 return new CommandLineResult(CommandLineAction.Help, values, legacy);
-            if (name == "version" && (equals < 0 || (FlagValue.TryReadBool(text[(equals + 1)..], out var asked) ? asked : throw NoBool(name, text[(equals + 1)..]))))
-                return new CommandLineResult(CommandLineAction.Version, values, legacy);
+            if (name == "version")
+            {
+                if (equals < 0 || (FlagValue.TryReadBool(text[(equals + 1)..], out var asked) ? asked : throw NoBool(name, text[(equals + 1)..])))
+                    return new CommandLineResult(CommandLineAction.Version, values, legacy);
+                continue;
+            }
+
             var flag = ServerOptions.Flags.Find(name);
             if (flag is null && !RenamedFlags.Ignored.Contains(name))
                 throw new ConfigurationException($"flag provided but not defined: -{name}", 2);
