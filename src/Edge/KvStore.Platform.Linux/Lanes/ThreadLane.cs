@@ -30,9 +30,15 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 
     /// <summary>
     /// How many brief batches in a row a sender handles for a lane that any thread may run. With many clients, a message often comes
-    /// during a batch. Waking the lane's thread for it cost 30 wake-ups per 1,000 ranges; with this, 2 are left (measured).
+    /// during a batch. With <see cref="LongRunsMin"/>, this leaves 2 of 30 wake-ups per 1,000 ranges (measured).
     /// </summary>
     private const int BatchesHereMax = 5;
+
+    /// <summary>
+    /// After this many long batches in a row, a lane that any thread may run is left to its own thread. Its work is always short, so a
+    /// single long batch usually means that another thread had the processor.
+    /// </summary>
+    private const int LongRunsMin = 2;
 
     /// <summary>
     /// Slots are allocated in chunks of this size, when they are first needed. Allocated at once, they would be large objects, 10 MB for
@@ -151,8 +157,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 
     private bool MayRunOnPoster => _policy switch
     {
-        // Its work is always short. One long batch only shows that a thread that it woke took the processor.
-        LaneRunPolicy.AnyPoster => _longRuns < 2,
+        LaneRunPolicy.AnyPoster => _longRuns < LongRunsMin,
         LaneRunPolicy.LoneCallers => _longRuns == 0 && _loneBatches >= LoneBatchesMin,
         _ => _longRuns == 0,
     };
@@ -188,7 +193,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     }
 
     /// <summary>
-    /// A sync costs as much processor time as ten puts, however few it covers. While the processors are far behind with calls, an answer
+    /// A sync costs as much processor time as several puts, however few it covers. While the processors are far behind with calls, an answer
     /// would wait for them anyway. So the lane pauses, and its next sync covers more messages.
     /// </summary>
     private static void GatherIfCallsWait()
@@ -204,7 +209,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             return false;
         var begin = Stopwatch.GetTimestamp();
         _handler.Handle(_batch.AsSpan(0, count));
-        _longRuns = Stopwatch.GetTimestamp() - begin > _briefRun ? Math.Min(_longRuns + 1, 2) : 0;
+        _longRuns = Stopwatch.GetTimestamp() - begin > _briefRun ? Math.Min(_longRuns + 1, LongRunsMin) : 0;
         _loneBatches = count == 1 ? Math.Min(_loneBatches + 1, LoneBatchesMin) : 0;
         // Do not keep handled messages alive.
         _batch.AsSpan(0, count).Clear();
