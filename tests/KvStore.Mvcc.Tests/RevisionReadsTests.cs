@@ -46,6 +46,54 @@ public sealed class RevisionReadsTests : IDisposable
         (_rows.Scans, _rows.Gets).Should().Be((0, 1));
     }
 
+    [Fact]
+    public void OneKey_ReadAgainAndAgain_IsSearchedForTwiceInEachVersion()
+    {
+        foreach (var value in (string[])["first", "second"])
+        {
+            InTxn(writer => writer.Put(Key(1), Encoding.ASCII.GetBytes(value), LeaseId.None));
+            _rows.Reset();
+            Enumerable.Range(0, 5).Select(_ => ValueOf(_store, Key(1))).ToList().Should().AllBe(value);
+            _rows.Gets.Should().Be(2);
+        }
+    }
+
+    [Fact]
+    public void LargePair_ReadAgainAndAgain_IsNotKept()
+    {
+        InTxn(writer => writer.Put(Key(1), new byte[FrequentPairs.PairBytesMax], LeaseId.None));
+        _rows.Reset();
+        Enumerable.Range(0, 5).Select(_ => ValueOf(_store, Key(1)).Length).ToList().Should().AllBeEquivalentTo(FrequentPairs.PairBytesMax);
+        _rows.Gets.Should().Be(5);
+    }
+
+    [Fact]
+    public void List_ReadAgainAndAgain_KeepsOnlyItsFirstPair()
+    {
+        Fill(keys: 3, perTxn: 1);
+        Values();
+        Values();
+        _rows.Reset();
+        Values().Should().Equal("value0", "value1", "value2");
+        _rows.Gets.Should().Be(2);
+    }
+
+    [Fact]
+    public void KeysThatShareASlot_EachGiveTheirOwnPair()
+    {
+        Fill(keys: 12, perTxn: 4);
+        var store = MvccStore.Open(_rows, new MvccOptions { FrequentPairsMax = 2 }, new SilentTrace());
+        var prng = new Prng(3);
+        _rows.Reset();
+        for (var i = 0; i < 2_000; i++)
+        {
+            var number = prng.Below(12);
+            ValueOf(store, Key(number)).Should().Be($"value{number}");
+        }
+
+        _rows.Gets.Should().BeInRange(1_000, 1_900);
+    }
+
     /// <summary>Keys are written, written again and deleted at random, and reads jump between near and far, back and forth, with places that are empty.</summary>
     [Fact]
     public void ReadsInAnyOrder_GiveWhatASearchGives()
@@ -92,6 +140,15 @@ public sealed class RevisionReadsTests : IDisposable
     }
 
     private static byte[] Key(int number) => Encoding.ASCII.GetBytes($"key{number:0000}");
+
+    private static string ValueOf(MvccStore store, byte[] key)
+    {
+        using var view = store.OpenView();
+        view.TryGet(key, Revision.Zero, out var version).Should().BeTrue();
+        var pair = new ByteWriter();
+        view.CopyKeyValue(version, pair);
+        return Protocol(pair.ToArray());
+    }
 
     private List<string> Values(bool isAnnounced = false)
     {

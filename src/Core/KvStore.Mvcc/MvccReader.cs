@@ -74,7 +74,7 @@ public abstract class MvccReader
     /// Appends the stored <c>mvccpb.KeyValue</c> of a version that this reader returned: <see cref="KeyVersion.StoredBytes"/>
     /// bytes, without tag and length.
     /// </summary>
-    public void CopyKeyValue(in KeyVersion version, ByteWriter destination)
+    public virtual void CopyKeyValue(in KeyVersion version, ByteWriter destination)
     {
         var start = destination.WrittenCount;
         Check.That(TryCopyKeyValue(version.Modified, destination), "every version that a reader can reach is stored");

@@ -11,12 +11,14 @@ namespace KvStore.Mvcc;
 public sealed class MvccStore
 {
     private readonly StoreState _state;
+    private readonly FrequentPairs _frequent;
     private readonly IOrderedStore _store;
 
     private MvccStore(IOrderedStore store, StoreState state, MvccOptions options, ITraceSink trace)
     {
         _store = store;
         _state = state;
+        _frequent = new FrequentPairs(options.FrequentPairsMax);
         (ConsistentIndex, ConsistentTerm) = MetaRecords.ReadConsistent(store);
         Writer = new MvccWriter(state, options);
         Sweep = new CompactionSweep(state, Writer, trace);
@@ -58,7 +60,7 @@ public sealed class MvccStore
     }
 
     /// <summary>Opens a view of the latest published state. Any thread.</summary>
-    public MvccView OpenView() => new(_state.Slabs, _store, _state.Versions.Hold());
+    public MvccView OpenView() => new(_state.Slabs, _store, _frequent, _state.Versions.Hold());
 }
 
 /// <summary>The limits of the key space, with their units and reasons.</summary>
@@ -69,6 +71,9 @@ public sealed record MvccOptions
     /// blocks keep more memory alive, and smaller ones need more allocations. 64 KiB is below the garbage collector's threshold for large objects.
     /// </summary>
     public int EventBlockBytes { get; init; } = 64 * 1024;
+
+    /// <summary>How many small pairs are kept in memory for repeated reads. Each has at most 1 KiB, so all take up to 18 MiB.</summary>
+    public int FrequentPairsMax { get; init; } = 16_384;
 
     /// <summary>
     /// The maximum number of bytes that one command may add to the batch. A batch is one array, which is limited to 2 GiB, and it

@@ -17,14 +17,16 @@ public sealed class MvccView : MvccReader, IDisposable
 {
     private readonly IndexSlabs _slabs;
     private readonly IOrderedStore _store;
+    private FrequentPairs? _frequent;
     private RevisionReads _reads;
     private IndexVersion? _version;
 
-    internal MvccView(IndexSlabs slabs, IOrderedStore store, IndexVersion held)
+    internal MvccView(IndexSlabs slabs, IOrderedStore store, FrequentPairs frequent, IndexVersion held)
         : base(slabs)
     {
         _slabs = slabs;
         _store = store;
+        _frequent = frequent;
         _reads = new RevisionReads(store);
         _version = held;
     }
@@ -46,6 +48,18 @@ public sealed class MvccView : MvccReader, IDisposable
             Check.That(version is not null, "a view is not read after it is closed");
             return version;
         }
+    }
+
+    /// <summary>Only the first pair of a view may be a frequent one, so that lists do not push out the keys that clients read one by one.</summary>
+    public override void CopyKeyValue(in KeyVersion version, ByteWriter destination)
+    {
+        var frequent = _frequent;
+        _frequent = null;
+        if (frequent?.TryCopy(version.Modified, destination) == true)
+            return;
+        var start = destination.WrittenCount;
+        base.CopyKeyValue(version, destination);
+        frequent?.OnMissed(version.Modified, destination.WrittenSpan[start..]);
     }
 
     public override bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination)
