@@ -127,9 +127,16 @@ public sealed record NodeOptions
     public long CatchUpBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The number of applied entries to keep, if the operator sets it and they fit in <see cref="CatchUpBytesMax"/>. Null: only the number of bytes counts.
+    /// The number of applied entries to keep, if the operator sets it and they fit in <see cref="CatchUpBytesMax"/>. Null: only the number of bytes
+    /// counts, or <see cref="LoneCatchUpEntries"/>.
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
+
+    /// <summary>
+    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent. It is etcd's default. Keeping
+    /// <see cref="CatchUpBytesMax"/> would cost that memory, and 2 % of a put's processor time in the garbage collector.
+    /// </summary>
+    public ulong LoneCatchUpEntries { get; init; } = 5_000;
 
     /// <summary>The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed from memory again.</summary>
     public ulong CompactLogEvery { get; init; } = 1_000;

@@ -29,6 +29,24 @@ public sealed class LogRetentionTests
         member.Get("k4").Should().Be("999");
     }
 
+    /// <summary>Only a cut in memory leads to one on disk, and the trace shows that one.</summary>
+    [Theory]
+    [InlineData(1, null, true)]
+    [InlineData(1, 1_000UL, false)]
+    [InlineData(2, null, false)]
+    public void Log_WithinItsBytes_IsCutOnlyOnALoneMemberWithoutASetNumber(int members, ulong? entries, bool isCut)
+    {
+        var cluster = TestCluster.Found(members, seed: 9, options => options with
+        {
+            CatchUpEntries = entries, LoneCatchUpEntries = 4, CompactLogEvery = 2, FlushInterval = TimeSpan.FromMilliseconds(200),
+        });
+        var leader = cluster.Leader();
+        for (var i = 0; i < 100; i++)
+            cluster.AwaitOk(leader, leader.Put("k", new string('v', 1_000)));
+        cluster.Run(TimeSpan.FromSeconds(2));
+        leader.Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved).Should().Be(isCut);
+    }
+
     /// <summary>A restart reads what was not flushed into memory: few entries are enough when they are large.</summary>
     [Fact]
     public void Store_AfterSoManyBytes_IsFlushed()

@@ -35,11 +35,12 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
         if (applied < first)
             return;
         var entries = applied - first + 1;
-        var isLong = _options.CatchUpEntries is { } most && entries > most && entries - most > _options.CompactLogEvery;
+        var entriesMax = _options.CatchUpEntries ?? (_raft.Membership is { IsJoint: false, Voters: [_], Learners: [] } ? _options.LoneCatchUpEntries : null);
+        var isLong = entriesMax is { } most && entries > most && entries - most > _options.CompactLogEvery;
         var isLarge = _raft.LogBytes > _options.CatchUpBytesMax;
         if (!isLong && !isLarge)
             return;
-        var keep = Math.Min(_options.CatchUpEntries ?? entries, entries);
+        var keep = Math.Min(entriesMax ?? entries, entries);
         if (isLarge)
             keep = Math.Min(keep, (ulong)((UInt128)entries * (ulong)(_options.CatchUpBytesMax / 2) / (ulong)_raft.LogBytes));
         Cut(new LogIndex(applied.Value - keep));
