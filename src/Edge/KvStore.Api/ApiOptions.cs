@@ -65,9 +65,6 @@ public sealed record ApiOptions
     /// </summary>
     public TimeSpan SweepInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Calls kept for reuse: about as many as wait at the same time on a busy member.</summary>
-    public int PooledCallsMax { get; init; } = 4096;
-
     /// <summary>
     /// Responses that may wait for a watch client. Above it, no further requests of that client are read. The client's writer may hold as
     /// many again.

@@ -4,7 +4,6 @@ using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
-using Microsoft.Extensions.ObjectPool;
 
 namespace KvStore.Api;
 
@@ -18,7 +17,6 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     private const int Stripes = 64;
 
     private readonly Stripe[] _stripes = new Stripe[Stripes];
-    private readonly DefaultObjectPool<PendingCall> _spare;
     private readonly ApiOptions _options;
     private readonly ITimer _sweep;
     private readonly List<PendingCall> _expired = [];
@@ -29,7 +27,6 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     {
         _options = options;
         Stages = options.Top.BufferBytes > 0 ? new StageClock(options.Time) : null;
-        _spare = new DefaultObjectPool<PendingCall>(new Policy(this), options.PooledCallsMax);
         for (var i = 0; i < Stripes; i++)
             _stripes[i] = new Stripe();
         _sweep = options.Time.CreateTimer(static table => ((PendingCalls)table!).Expire(), this, options.SweepInterval, options.SweepInterval);
@@ -51,19 +48,17 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="GrpcCall.Marks"/> of a client's call.</summary>
     internal ValueTask<Reply> Begin(RequestId request, GrpcCall? marked, bool isCommand)
     {
-        var call = _spare.Get();
-        (call.Marked, call.IsCommand) = (marked, isCommand);
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
-        var task = call.Begin(request, now, now + (long)(limit * _options.Time.TimestampFrequency));
+        var call = new PendingCall(request, now, now + (long)(limit * _options.Time.TimestampFrequency)) { Marked = marked, IsCommand = isCommand };
         StripeOf(request).Add(call);
-        return task;
+        return call.Reply;
     }
 
     public void Complete(RequestId request, in Reply reply)
     {
         if (StripeOf(request).TryRemove(request, out var call))
-            call.Complete(reply);
+            call.Complete(reply, Stages);
     }
 
     public void Prolong(RequestId request)
@@ -89,12 +84,10 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         foreach (var stripe in _stripes)
             stripe.Remove(static (call, _) => call.Deadline == long.MaxValue, 0, ended);
         foreach (var call in ended)
-            call.Complete(new Reply { Request = call.Request, Error = EtcdErrors.Stopped });
+            call.Complete(new Reply { Request = call.Request, Error = EtcdErrors.Stopped }, Stages);
     }
 
     public void Dispose() => _sweep.Dispose();
-
-    internal void GiveBack(PendingCall call) => _spare.Return(call);
 
     /// <summary>
     /// Ends the calls whose time is over. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it. Any thread.
@@ -108,19 +101,12 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         foreach (var stripe in _stripes)
             stripe.Remove(static (call, now) => call.Deadline <= now, now, _expired);
         foreach (var call in _expired)
-            call.Complete(new Reply { Request = call.Request, Error = TimeoutError(call.Started) });
+            call.Complete(new Reply { Request = call.Request, Error = TimeoutError(call.Started) }, Stages);
         _expired.Clear();
         Volatile.Write(ref _isSweeping, 0);
     }
 
     private Stripe StripeOf(RequestId request) => _stripes[request.Value % Stripes];
-
-    private sealed class Policy(PendingCalls owner) : PooledObjectPolicy<PendingCall>
-    {
-        public override PendingCall Create() => new(owner);
-
-        public override bool Return(PendingCall obj) => true;
-    }
 
     private sealed class Stripe
     {
@@ -182,50 +168,37 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 }
 
 /// <summary>
-/// A call that waits for its reply. Objects are reused, with one owner at a time: from its entry into the table until its result is taken.
-/// Only the code that removes a call from the table completes it, so it completes once.
+/// A call that waits for its reply. Only the code that removes a call from the table completes it, so it completes once. Objects are not
+/// reused: one from a pool has left the processor's cache, and costs more than a new one.
 /// </summary>
-internal sealed class PendingCall(PendingCalls table) : IValueTaskSource<Reply>
+internal sealed class PendingCall(RequestId request, long started, long deadline) : IValueTaskSource<Reply>
 {
     // Continuations run on the thread pool, because a lane that completes a call must not run the caller's code.
     private ManualResetValueTaskSourceCore<Reply> _source = new() { RunContinuationsAsynchronously = true };
 
-    public RequestId Request { get; private set; }
+    public RequestId Request => request;
 
     /// <summary>The timestamp after which the table ends the call; the largest value for a prolonged call.</summary>
-    public long Deadline { get; private set; }
+    public long Deadline { get; private set; } = deadline;
 
-    public long Started { get; private set; }
+    public long Started => started;
 
-    public GrpcCall? Marked { get; set; }
+    public GrpcCall? Marked { get; init; }
 
-    public bool IsCommand { get; set; }
+    public bool IsCommand { get; init; }
 
-    public ValueTask<Reply> Begin(RequestId request, long started, long deadline)
-    {
-        Request = request;
-        Started = started;
-        Deadline = deadline;
-        return new ValueTask<Reply>(this, _source.Version);
-    }
+    public ValueTask<Reply> Reply => new(this, _source.Version);
 
     public void Prolong() => Deadline = long.MaxValue;
 
-    public void Complete(in Reply reply)
+    public void Complete(in Reply reply, StageClock? stages)
     {
-        if (Marked is { } call && table.Stages is { } stages)
+        if (Marked is { } call && stages is not null)
             call.Marks = stages.OnReplied(call.Marks, Started, IsCommand);
-        Marked = null;
         _source.SetResult(reply);
     }
 
-    public Reply GetResult(short token)
-    {
-        var reply = _source.GetResult(token);
-        _source.Reset();
-        table.GiveBack(this);
-        return reply;
-    }
+    public Reply GetResult(short token) => _source.GetResult(token);
 
     public ValueTaskSourceStatus GetStatus(short token) => _source.GetStatus(token);
 
