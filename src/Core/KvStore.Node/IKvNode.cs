@@ -52,6 +52,9 @@ public interface IKvNode
     /// </summary>
     bool TryPropose(RequestId id, ReadOnlyMemory<byte> command);
 
+    /// <summary>Proposes several commands in order, as one message. The node keeps the array. False if it is overloaded; then none has a reply.</summary>
+    bool TryPropose(Proposal[] group);
+
     /// <summary>Sends any other request; each request documents its reply. False if the node is overloaded; then there is no reply.</summary>
     bool TryAsk(RequestId id, NodeRequest request);
 
@@ -62,3 +65,6 @@ public interface IKvNode
     /// <exception cref="StorageException">The files were not reduced. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.</exception>
     void MergeStore();
 }
+
+/// <summary>An encoded command, and the ID of its reply.</summary>
+public readonly record struct Proposal(RequestId Id, ReadOnlyMemory<byte> Command);

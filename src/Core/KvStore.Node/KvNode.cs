@@ -143,6 +143,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) => _consensus.TryPost(ConsensusMessage.Propose(id, command));
 
+    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
+
     public bool TryAsk(RequestId id, NodeRequest request) => request.Lane switch
     {
         NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request)),

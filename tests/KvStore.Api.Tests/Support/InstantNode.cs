@@ -95,6 +95,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public Action? AtNextProposal { get; set; }
 
+    public Action<Proposal[]>? OnGroup { get; set; }
+
     /// <summary>Applies a command of this member's own.</summary>
     public void Apply(CommandKind kind, Google.Protobuf.IMessage request, Caller caller = default)
     {
@@ -130,6 +132,16 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
             Answer(request, reply);
         }
 
+        return true;
+    }
+
+    public bool TryPropose(Proposal[] group)
+    {
+        if (IsFull)
+            return false;
+        OnGroup?.Invoke(group);
+        foreach (var (id, command) in group)
+            TryPropose(id, command);
         return true;
     }
 

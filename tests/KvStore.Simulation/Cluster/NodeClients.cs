@@ -235,7 +235,8 @@ internal sealed class NodeClients(NodeRun run)
 
     private void Propose(KvNode node, RequestId request, byte[] command)
     {
-        if (!node.TryPropose(request, command))
+        // Both ways in, without a draw that would change the runs of all seeds.
+        if (!(request.Value % 2 == 0 ? node.TryPropose(request, command) : node.TryPropose([new Proposal(request, command)])))
             GiveUp(request);
     }
 

@@ -134,6 +134,10 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         switch (rare)
         {
+            case ConsensusEvent.Proposals proposals:
+                foreach (var (id, command) in proposals.Group)
+                    _admission.Propose(id, command, _now);
+                break;
             case ConsensusEvent.MembershipApplied applied:
                 OnMembershipApplied(applied);
                 break;

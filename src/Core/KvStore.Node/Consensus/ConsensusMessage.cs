@@ -74,6 +74,9 @@ internal enum ConsensusMessageKind
 /// <summary>Events on the Consensus lane that are too rare to need a struct.</summary>
 internal abstract record ConsensusEvent
 {
+    /// <summary>Commands of several clients.</summary>
+    public sealed record Proposals(Proposal[] Group) : ConsensusEvent;
+
     /// <summary>An entry of kind Membership was applied. Change is null if the state machine refused it.</summary>
     public sealed record MembershipApplied(MembershipChange? Change, ClusterState Cluster) : ConsensusEvent;
 

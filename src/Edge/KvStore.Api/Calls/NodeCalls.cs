@@ -21,6 +21,7 @@ public sealed class NodeCalls
 
     private readonly IKvNode _node;
     private readonly PendingCalls _calls;
+    private readonly ProposalGroups _proposals;
     private readonly RequestIds _ids;
     private readonly IPeerCalls _peers;
     private readonly ApiOptions _options;
@@ -31,6 +32,7 @@ public sealed class NodeCalls
     {
         _node = node;
         _calls = calls;
+        _proposals = new ProposalGroups(node, calls);
         _ids = ids;
         _peers = peers;
         _options = options;
@@ -74,7 +76,8 @@ public sealed class NodeCalls
             return Refused(EtcdErrors.RequestTooLarge);
         _options.Audit?.OnProposing(call, id, kind);
         var reply = _calls.Begin(id, call, isCommand: true);
-        return Await(call, id, reply, _node.TryPropose(id, command.WrittenMemory));
+        _proposals.Propose(new Proposal(id, command.WrittenMemory));
+        return Await(call, id, reply, posted: true);
     }
 
     private static ReadOnlySpan<byte> Encode(in Caller caller)
