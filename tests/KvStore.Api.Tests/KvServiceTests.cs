@@ -36,6 +36,15 @@ public sealed class KvServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Range_OnAMemberThatAnswersAlone_AsksNoQuorum()
+    {
+        _host.Member.Status = _host.Member.Status with { AnswersAlone = true };
+        await _host.CallAsync<PutResponse>("KV/Put", Put("k", "v"));
+        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes("k") })).Count.Should().Be(1);
+        _host.Member.Reads.Should().Be(0);
+    }
+
+    [Fact]
     public async Task Range_Serializable_AsksNoQuorum()
     {
         _host.Member.ReadError = Protocol.EtcdErrors.Timeout;

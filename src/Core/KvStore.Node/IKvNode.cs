@@ -42,7 +42,7 @@ public interface IKvNode
 
     /// <summary>
     /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable read, first
-    /// ask for <see cref="NodeRequest.ReadIndex"/>.
+    /// ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.
     /// </summary>
     MvccView OpenView();
 

@@ -61,6 +61,12 @@ public sealed record NodeStatus
     /// <summary>The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once acknowledged (R10).</summary>
     public string? Quarantine { get; init; }
 
+    /// <summary>
+    /// True if no other member can have answered a command that this member has not applied (N-9). Every view that is opened from now on is
+    /// then recent enough for a linearizable read that has already arrived, without <see cref="NodeRequest.ReadIndex"/>.
+    /// </summary>
+    public bool AnswersAlone { get; init; }
+
     /// <summary>The counters of the member since its start.</summary>
     public NodeCounters Counters { get; init; }
 

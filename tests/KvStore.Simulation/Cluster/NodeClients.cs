@@ -74,7 +74,7 @@ internal sealed class NodeClients(NodeRun run)
                 Put(node, key);
                 break;
             case < 15:
-                Get(node, key);
+                Get(member, key);
                 break;
             case 15:
                 Delete(node, key);
@@ -177,10 +177,10 @@ internal sealed class NodeClients(NodeRun run)
         });
     }
 
-    private void Get(KvNode node, int key)
+    private void Get(NodeMember asked, int key)
     {
         var request = History.Begin(isWrite: false);
-        // A linearizable read is a confirmation by a quorum and then a view of the member that was asked.
+        // A linearizable read is a confirmation by a quorum, unless the member answers alone, and then a view of that member.
         _calls[request] = (member, _) =>
         {
             using var view = member.Node!.OpenView();
@@ -188,7 +188,9 @@ internal sealed class NodeClients(NodeRun run)
                 Observe(view, key);
         };
         GiveUpLater(request);
-        if (!node.TryAsk(request, NodeRequest.ReadIndex))
+        if (asked.Node!.Status.AnswersAlone)
+            OnReply(asked, request, default);
+        else if (!asked.Node.TryAsk(request, NodeRequest.ReadIndex))
             GiveUp(request);
     }
 

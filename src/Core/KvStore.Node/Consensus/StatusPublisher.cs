@@ -12,6 +12,7 @@ internal sealed class StatusPublisher
     private Instant _leaderSince;
     private MemberId _leader;
     private long _leaderChanges;
+    private (Term Term, LogIndex LastIndex)? _aloneSince;
     private volatile NodeStatus _status;
 
     public StatusPublisher(ClusterId cluster, MemberId self)
@@ -59,6 +60,7 @@ internal sealed class StatusPublisher
         // Update the peers of a new leader at once. Otherwise they would look dead until the next tick.
         if (raft.Role == RaftRole.Leader && _peers.Count == 0)
             OnTick(raft);
+        NoteWhetherAlone(raft, cluster);
         var before = _status;
         var status = before with
         {
@@ -79,6 +81,7 @@ internal sealed class StatusPublisher
             IsLeaving = raft.IsLeaving,
             IsStopping = admission.Closed is not null,
             Quarantine = raft.Quarantine,
+            AnswersAlone = _aloneSince is { } since && raft.AppliedIndex >= since.LastIndex && admission.Closed is null,
             Counters = new NodeCounters
             {
                 ProposalsAccepted = admission.Accepted,
@@ -92,6 +95,18 @@ internal sealed class StatusPublisher
             },
         };
         _status = status;
+    }
+
+    /// <summary>
+    /// A removed member, or this one before a restart, may have answered any entry that was in the log when this member began to lead alone.
+    /// Later entries reach no other member. A learner counts as one, because it may learn of its promotion before the leader does.
+    /// </summary>
+    private void NoteWhetherAlone(RaftCore raft, ClusterState cluster)
+    {
+        if (raft.Role != RaftRole.Leader || cluster.Members.Members.Count != 1 || cluster.Members.Find(Self) is null || raft.Membership.IsJoint)
+            _aloneSince = null;
+        else if (_aloneSince?.Term != raft.Term)
+            _aloneSince = (raft.Term, raft.LastIndex);
     }
 
     private NodeRole RoleOf(RaftCore raft)

@@ -231,8 +231,12 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     }
 
     /// <summary>A learner has no vote, so it answers only serializable reads, from its own data.</summary>
-    private ValueTask<Reply> ConfirmReadAsync(GrpcCall call) =>
-        node.Status.IsLearner ? new(new Reply { Error = EtcdErrors.NotSupportedForLearner }) : calls.AskAsync(call, NodeRequest.ReadIndex);
+    private ValueTask<Reply> ConfirmReadAsync(GrpcCall call) => node.Status switch
+    {
+        { AnswersAlone: true } => new(default(Reply)),
+        { IsLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
+        _ => calls.AskAsync(call, NodeRequest.ReadIndex),
+    };
 
     private async Task<EncodedAnswer> RefuseForQuotaAsync(ServerCallContext context) => context.Refuse(await quota.RefuseAsync().ConfigureAwait(false));
 

@@ -1,0 +1,74 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>N-9: a member says that it answers alone only while it has applied every write that any member has answered.</summary>
+public sealed class LoneReadTests
+{
+    private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(50);
+
+    [Fact]
+    public void AnswersAlone_OfOneMember_HoldsUntilItStops()
+    {
+        var cluster = TestCluster.Found(1, seed: 1);
+        var member = cluster.Leader();
+        cluster.Until(() => member.Status.AnswersAlone, "a member that answers alone");
+        cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, NodeRequest.Stop)));
+        member.Status.AnswersAlone.Should().BeFalse();
+    }
+
+    [Fact]
+    public void AnswersAlone_AfterARestart_WaitsUntilTheLogIsAppliedAgain()
+    {
+        var cluster = TestCluster.Found(1, seed: 2);
+        var member = cluster.Leader();
+        cluster.AwaitOk(member, member.Put("k", "answered"));
+        member.LosePower();
+        member.Start();
+        SlowDownApply(member);
+        cluster.Until(() => member.Status.IsLeader, "a leader");
+        member.Get("k").Should().BeNull("the store had not flushed the put");
+        cluster.Until(() => member.Status.AnswersAlone, "a member that answers alone");
+        member.Get("k").Should().Be("answered");
+    }
+
+    [Fact]
+    public void AnswersAlone_WhenALearnerIsAdded_EndsBeforeItHasAnEntry()
+    {
+        var cluster = TestCluster.Found(1, seed: 3);
+        var member = cluster.Leader();
+        cluster.Until(() => member.Status is { AnswersAlone: true, IsPublished: true }, "a member that answers alone");
+        var add = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"] };
+        member.Call((node, id) => node.TryAsk(id, add));
+        cluster.Until(() => member.Status.Members.Count == 2, "the learner in the status");
+        member.Status.AnswersAlone.Should().BeFalse();
+    }
+
+    /// <summary>The leader applies slowly, so the other member answers puts that follow its own removal in the log before the leader has them.</summary>
+    [Fact]
+    public void AnswersAlone_AfterTheOtherMemberIsRemoved_WaitsForWhatThatMemberAnswered()
+    {
+        var cluster = TestCluster.Found(2, seed: 4, static options => options with { ApplyBatchMax = 1 });
+        cluster.Until(() => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished), "publication");
+        cluster.Run(TimeSpan.FromSeconds(10));
+        var leader = cluster.Leader();
+        var other = cluster.Members.Single(member => member != leader);
+        leader.Status.AnswersAlone.Should().BeFalse();
+        SlowDownApply(leader);
+        SlowDownApply(other);
+
+        var before = leader.Status.CommitIndex;
+        leader.Call((node, id) => node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = other.Id }));
+        cluster.Until(() => leader.Status.CommitIndex > before, "the committed removal");
+        other.Process.LaneDelay = static _ => TimeSpan.FromMicroseconds(50);
+        var put = other.Put("k", "answered");
+        cluster.Until(() => leader.Status.CommitIndex > before.Next, "the committed put");
+
+        cluster.Until(() => leader.Status.AnswersAlone, "a member that answers alone");
+        leader.Get("k").Should().Be("answered");
+        cluster.AwaitOk(other, put);
+    }
+
+    private static void SlowDownApply(TestMember member) =>
+        member.Process.LaneDelay = static lane => lane == "apply" ? SlowApply : TimeSpan.FromMicroseconds(50);
+}
