@@ -71,7 +71,7 @@ public sealed class WatchQueueTests
         _queue.Count.Should().Be(0);
     }
 
-    private static WatchFrame Frame(long revision) => new(new Revision(revision), default, default, 0);
+    private static WatchFrame Frame(long revision) => new(new Revision(revision), WatchId: 0, default, default, 0);
 
     private void Write(params ReadOnlySpan<long> revisions)
     {

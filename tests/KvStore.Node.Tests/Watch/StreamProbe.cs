@@ -110,6 +110,8 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
     private static WatchResponse Decode(in WatchFrame frame)
     {
         var stream = new MemoryStream();
+        Span<byte> id = stackalloc byte[WatchFrame.IdBytesMax];
+        stream.Write(id[..frame.WriteId(id)]);
         stream.Write(frame.Head.Span);
         var head = stream.Length;
         foreach (var piece in frame.Events.Span)

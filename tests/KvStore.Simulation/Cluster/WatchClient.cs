@@ -207,6 +207,7 @@ internal sealed class WatchClient(NodeRun run, int number)
                 bytes.Write(piece.Span);
             var response = WatchResponse.Parser.ParseFrom(bytes.WrittenSpan);
             response.Header = new ResponseHeader { Revision = frame.HeaderRevision.Value };
+            response.WatchId = frame.WatchId;
             return response;
         }
     }

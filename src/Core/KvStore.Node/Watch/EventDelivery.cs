@@ -89,19 +89,19 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     {
         watcher.ProgressArmed = false;
         EventsSent += to - from;
-        var overhead = HeaderBytesMax + watcher.Head.Length;
+        var overhead = HeaderBytesMax + WatchFrame.IdBytes(watcher.Id);
         if (watcher.MayFragment && overhead + run.Bytes(from, to) >= options.FragmentBytes)
         {
             while (run.EndOfFragment(from, to, overhead, options.FragmentBytes) is var end && end < to)
             {
-                watcher.Stream.Send(Frame(watcher.FragmentHead, run, from, end, headerRevision));
+                watcher.Stream.Send(Frame(watcher, WatchHead.Fragment, run, from, end, headerRevision));
                 from = end;
             }
         }
 
-        watcher.Stream.Send(Frame(watcher.Head, run, from, to, headerRevision));
+        watcher.Stream.Send(Frame(watcher, head: default, run, from, to, headerRevision));
     }
 
-    private static WatchFrame Frame(ReadOnlyMemory<byte> head, EventRun run, int from, int to, Revision headerRevision) =>
-        new(headerRevision, head, run.Pieces(from, to), run.Bytes(from, to));
+    private static WatchFrame Frame(WatcherState watcher, ReadOnlyMemory<byte> head, EventRun run, int from, int to, Revision headerRevision) =>
+        new(headerRevision, watcher.Id, head, run.Pieces(from, to), run.Bytes(from, to));
 }

@@ -224,7 +224,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             var stream = watcher.Stream;
             Remove(watcher);
             // As in etcd, the revision in the header is zero, because the watcher has not seen all events up to any current revision.
-            stream.Send(new WatchFrame(Revision.Zero, WatchHead.Compacted(watcher.Id, compacted), default, 0));
+            stream.Send(new WatchFrame(Revision.Zero, watcher.Id, WatchHead.Compacted(compacted), default, 0));
         }
 
         _overtaken.Clear();
@@ -282,7 +282,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         stream.ProgressWatchers += watcher.WantsProgress ? 1 : 0;
         _index.Add(watcher, range);
         _watchers++;
-        stream.Send(new WatchFrame(current, WatchHead.Created(watcher.Id), default, 0));
+        stream.Send(new WatchFrame(current, watcher.Id, WatchHead.Created, default, 0));
         if (watcher.Next > _revision)
             watcher.Range.AddSynced(watcher);
         else
@@ -290,14 +290,14 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     }
 
     private static void Refuse(WatchStream stream, Revision current, ReadOnlySpan<byte> reason) =>
-        stream.Send(new WatchFrame(current, WatchHead.Refused(reason), default, 0));
+        stream.Send(new WatchFrame(current, WatchHead.NoWatcher, WatchHead.Refused(reason), default, 0));
 
     private void Cancel(WatchStream stream, long watchId)
     {
         if (!stream.Watchers.TryGetValue(watchId, out var watcher))
             return;
         Remove(watcher);
-        stream.Send(new WatchFrame(_revision, WatchHead.Canceled(watchId), default, 0));
+        stream.Send(new WatchFrame(_revision, watchId, WatchHead.Canceled, default, 0));
     }
 
     private void Remove(WatcherState watcher)
@@ -337,7 +337,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             if (!IsComplete(stream))
                 continue;
             if (stream.Watchers.Count > 0)
-                stream.Send(new WatchFrame(_revision, WatchHead.Of(WatchHead.NoWatcher), default, 0) { IsProgress = true });
+                stream.Send(new WatchFrame(_revision, WatchHead.NoWatcher, default, default, 0) { IsProgress = true });
             stream.ProgressRequested = false;
             _progressRequests.RemoveAt(i);
         }
@@ -396,7 +396,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             if (!watcher.WantsProgress)
                 continue;
             if (watcher.ProgressArmed && watcher.IsSynced && watcher.ProgressFrom <= _revision && stream.HasCredit)
-                stream.Send(new WatchFrame(_revision, watcher.Head, default, 0) { IsProgress = true });
+                stream.Send(new WatchFrame(_revision, watcher.Id, default, default, 0) { IsProgress = true });
             watcher.ProgressArmed = true;
         }
     }

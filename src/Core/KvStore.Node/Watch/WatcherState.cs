@@ -17,8 +17,6 @@ internal sealed class WatcherState
         WantsPrevious = request.WantsPrevious;
         WantsProgress = request.WantsProgress;
         MayFragment = request.MayFragment;
-        Head = WatchHead.Of(id);
-        FragmentHead = MayFragment ? WatchHead.Fragment(id) : default;
         UnsyncedNode = new LinkedListNode<WatcherState>(this);
     }
 
@@ -33,11 +31,6 @@ internal sealed class WatcherState
     public bool WantsProgress { get; }
 
     public bool MayFragment { get; }
-
-    /// <summary>The first bytes of every response to this watcher.</summary>
-    public ReadOnlyMemory<byte> Head { get; }
-
-    public ReadOnlyMemory<byte> FragmentHead { get; }
 
     /// <summary>Set by the index.</summary>
     public WatchedRange Range { get; set; } = null!;

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Primitives;
 
 namespace KvStore.Api;
 
@@ -19,8 +20,11 @@ internal sealed class WatchWriter(
 
     private static readonly WriteOptions _unflushed = new(WriteFlags.BufferHint);
 
-    private readonly byte[] _header = new byte[ResponseHeaders.BytesMax];
+    private readonly byte[] _header = new byte[ResponseHeaders.BytesMax + WatchFrame.IdBytesMax];
     private readonly EncodedAnswer _answer = new();
+
+    // What the header's bytes stand for. The watchers of a stream usually get the same revision one after the other.
+    private (Revision Revision, int Length)? _encoded;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -29,6 +33,8 @@ internal sealed class WatchWriter(
         while (!cancellationToken.IsCancellationRequested)
         {
             await queue.WaitAsync().ConfigureAwait(false);
+            // The term may have changed.
+            _encoded = null;
             var (sent, bytes) = (default(SentFrames), 0L);
             var started = options.Time.GetTimestamp();
             while (bytes < options.WatchFlushBytes && queue.TryRead(out var frame))
@@ -55,7 +61,10 @@ internal sealed class WatchWriter(
 
     private Task WriteAsync(in WatchFrame frame)
     {
-        _answer.Head = _header.AsMemory(0, headers.Write(_header, frame.HeaderRevision));
+        if (_encoded?.Revision != frame.HeaderRevision)
+            _encoded = (frame.HeaderRevision, headers.Write(_header, frame.HeaderRevision));
+        var length = _encoded.Value.Length;
+        _answer.Head = _header.AsMemory(0, length + frame.WriteId(_header.AsSpan(length)));
         _answer.Body = frame.Head;
         (_answer.Rest, _answer.RestBytes) = (frame.Events, frame.EventsBytes);
         return responses.WriteAsync(_answer);
