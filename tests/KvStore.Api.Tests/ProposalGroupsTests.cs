@@ -52,6 +52,24 @@ public sealed class ProposalGroupsTests : IDisposable
         Put(_groups).IsCompletedSuccessfully.Should().BeTrue("no group is open any more");
     }
 
+    /// <summary>As if the sending thread had lost its processor before the group reached the node.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(ProposalGroups.BytesMax)]
+    public async Task Propose_WhileAGroupIsOnItsWay_DoesNotOvertakeIt(int valueBytes)
+    {
+        List<Task<Reply>> puts = [Put(_groups)];
+        _waiting = 0;
+        _node.OnGroup = _ =>
+        {
+            _node.OnGroup = null;
+            puts.Add(Put(_groups, valueBytes));
+        };
+        while (_queued.TryDequeue(out var work))
+            work.Execute();
+        (await Task.WhenAll(puts)).Select(reply => reply.Revision.Value).Should().Equal(2, 3);
+    }
+
     [Theory]
     [InlineData(1, ProposalGroups.CommandsMax)]
     [InlineData(ProposalGroups.BytesMax / 2, 2)]

@@ -8,6 +8,10 @@ namespace KvStore.Api;
 /// messages to the other members, in their answers and in everybody's syncs. It leaves when it is full, or when the calls that were waiting
 /// as it began have had their turn. So no timer is needed, and a member with idle processors delays nothing. Any thread.
 /// </summary>
+/// <remarks>
+/// No command overtakes one that was proposed before it. For example, a client that gives up a lock must not remove its key before it is
+/// written. So one thread at a time sends the closed groups, and no command goes alone while another one is unsent.
+/// </remarks>
 /// <param name="node">Gets the commands.</param>
 /// <param name="calls">Gets the refusal if the node is overloaded.</param>
 /// <param name="waitingWork">How many work items wait for a thread.</param>
@@ -24,9 +28,13 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
     public const int BytesMax = 256 * 1024;
 
     private readonly Lock _lock = new();
-    private readonly List<Proposal> _group = [];
-    private long _bytes;
-    private volatile bool _isQueued;
+    private readonly List<Proposal> _open = [];
+
+    // The first one is being sent.
+    private readonly Queue<Proposal[]> _closed = new();
+    private long _openBytes;
+    private bool _isQueued;
+    private volatile bool _hasUnsent;
 
     /// <summary>Uses .NET's thread pool, whose global queue is where Kestrel's requests wait.</summary>
     public ProposalGroups(IKvNode node, PendingCalls calls)
@@ -37,7 +45,7 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
     /// <summary>The proposal's call must already be pending.</summary>
     public void Propose(in Proposal proposal)
     {
-        if (_isQueued || waitingWork() >= WaitingWorkMin)
+        if (_hasUnsent || waitingWork() >= WaitingWorkMin)
             Add(proposal);
         else if (!node.TryPropose(proposal.Id, proposal.Command))
             calls.Fail(proposal.Id, EtcdErrors.TooManyRequests);
@@ -45,43 +53,50 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
 
     void IThreadPoolWorkItem.Execute()
     {
-        Proposal[] group;
+        Proposal[]? toSend;
         lock (_lock)
-            (group, _isQueued) = (Take(), false);
-        Send(group);
+            (toSend, _isQueued) = (_open.Count > 0 ? Close() : null, false);
+        SendFrom(toSend);
     }
 
     private void Add(in Proposal proposal)
     {
-        Proposal[] full;
+        Proposal[]? toSend;
         bool wasQueued;
         lock (_lock)
         {
-            _group.Add(proposal);
-            _bytes += proposal.Command.Length;
-            full = _group.Count >= CommandsMax || _bytes >= BytesMax ? Take() : [];
-            (wasQueued, _isQueued) = (_isQueued, true);
+            _open.Add(proposal);
+            _openBytes += proposal.Command.Length;
+            (wasQueued, _isQueued, _hasUnsent) = (_isQueued, true, true);
+            toSend = _open.Count >= CommandsMax || _openBytes >= BytesMax ? Close() : null;
         }
 
         if (!wasQueued)
             queueLast(this);
-        Send(full);
+        SendFrom(toSend);
     }
 
-    private Proposal[] Take()
+    /// <summary>Returns the group if the caller must send it, and null if the thread that sends an earlier one will.</summary>
+    private Proposal[]? Close()
     {
-        Proposal[] group = [.. _group];
-        _group.Clear();
-        _bytes = 0;
-        return group;
+        _closed.Enqueue([.. _open]);
+        _open.Clear();
+        _openBytes = 0;
+        return _closed.Count == 1 ? _closed.Peek() : null;
     }
 
-    // Never within the lock, because this thread may run the node's lanes.
-    private void Send(Proposal[] group)
+    private void SendFrom(Proposal[]? group)
     {
-        if (group.Length == 0 || node.TryPropose(group))
-            return;
-        foreach (var proposal in group)
-            calls.Fail(proposal.Id, EtcdErrors.TooManyRequests);
+        while (group is not null)
+        {
+            // Not within the lock, because this thread may run the node's lanes.
+            if (!node.TryPropose(group))
+                Array.ForEach(group, proposal => calls.Fail(proposal.Id, EtcdErrors.TooManyRequests));
+            lock (_lock)
+            {
+                _closed.Dequeue();
+                _hasUnsent = _closed.TryPeek(out group) || _open.Count > 0;
+            }
+        }
     }
 }
