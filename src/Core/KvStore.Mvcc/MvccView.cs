@@ -50,9 +50,10 @@ public sealed class MvccView : MvccReader, IDisposable
         }
     }
 
-    /// <summary>Only the first pair of a view may be a frequent one, so that lists do not push out the keys that clients read one by one.</summary>
+    /// <summary>Only the first pair of a view may be a frequent one, so that a list cannot push out many keys that clients read one by one.</summary>
     public override void CopyKeyValue(in KeyVersion version, ByteWriter destination)
     {
+        Check.That(version.Modified.Main <= Current, "a view reads only revisions up to its own");
         var frequent = _frequent;
         _frequent = null;
         if (frequent?.TryCopy(version.Modified, destination) == true)

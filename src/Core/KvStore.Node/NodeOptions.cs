@@ -85,7 +85,7 @@ public sealed record NodeOptions
 
     // Lanes: the maximum number of waiting messages, and of messages in one batch
 
-    /// <summary>Client calls, messages from peers, and events. More than the calls that a member can have open, so a refusal means overload.</summary>
+    /// <summary>Client calls or groups of them, messages from peers, and events. More than the calls that a member can have open, so a refusal means overload.</summary>
     public int ConsensusInboxMax { get; init; } = 65_536;
 
     /// <summary>The lane handles at most this many messages before it writes and sends the results: a balance between latency and batching.</summary>

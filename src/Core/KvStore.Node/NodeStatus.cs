@@ -62,7 +62,7 @@ public sealed record NodeStatus
     public string? Quarantine { get; init; }
 
     /// <summary>
-    /// True if no other member can have answered a command that this member has not applied (N-9). Every view that is opened from now on is
+    /// True if this is the only member, and it has applied all that is committed (N-9). Every view that is opened from now on is
     /// then recent enough for a linearizable read that has already arrived, without <see cref="NodeRequest.ReadIndex"/>.
     /// </summary>
     public bool AnswersAlone { get; init; }
@@ -99,9 +99,6 @@ public readonly record struct NodeCounters
 
     /// <summary>How often a leader has become known since the start, including the first one.</summary>
     public long LeaderChanges { get; init; }
-
-    /// <summary>The number of confirmed linearizable reads.</summary>
-    public long ReadsConfirmed { get; init; }
 
     /// <summary>The number of linearizable reads that ended with an error.</summary>
     public long ReadsFailed { get; init; }

@@ -1,8 +1,11 @@
+using Google.Protobuf;
 using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>N-9: a member says that it answers alone only while it has applied every write that any member has answered.</summary>
+/// <summary>N-9: a member says that it answers alone only while its views show everything that any client was told.</summary>
 public sealed class LoneReadTests
 {
     private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(50);
@@ -67,6 +70,27 @@ public sealed class LoneReadTests
         cluster.Until(() => leader.Status.AnswersAlone, "a member that answers alone");
         leader.Get("k").Should().Be("answered");
         cluster.AwaitOk(other, put);
+    }
+
+    /// <summary>The list of leases is answered in the middle of a batch, when the views still have the key of the revoked lease.</summary>
+    [Fact]
+    public void AnswersAlone_WhileARevocationIsApplied_IsWithdrawn()
+    {
+        var cluster = TestCluster.Found(1, seed: 5);
+        var member = cluster.Leader();
+        cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 60 }.ToByteArray()));
+        cluster.AwaitOk(member, member.Put("k", "leased", lease: 7));
+        cluster.Until(() => member.Status is { AnswersAlone: true, IsPublished: true }, "a member that answers alone");
+        SlowDownApply(member);
+        var before = member.Status.CommitIndex;
+        member.Propose(CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 }.ToByteArray());
+        cluster.Until(() => member.Status.CommitIndex > before, "the committed revocation");
+
+        var seen = new Dictionary<RequestId, (string? Value, bool AnswersAlone)>();
+        member.Answers.Completed = request => seen[request] = (member.Get("k"), member.Status.AnswersAlone);
+        var list = member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases(Caller.None)));
+        LeaseLeasesResponse.Parser.ParseFrom(cluster.AwaitOk(member, list).Body.Span).Leases.Should().BeEmpty();
+        seen[list].Should().Be(("leased", false));
     }
 
     private static void SlowDownApply(TestMember member) =>

@@ -130,9 +130,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         }
     }
 
-    private void Handle(ConsensusEvent rare)
+    private void Handle(ConsensusEvent other)
     {
-        switch (rare)
+        switch (other)
         {
             case ConsensusEvent.Proposals proposals:
                 foreach (var (id, command) in proposals.Group)
@@ -373,7 +373,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes.Propose(_peers.Members, _now);
     }
 
-    /// <summary>Publishes the new members at once, not after the batch, because a read in this batch may ask for the members.</summary>
+    /// <summary>Publishes the new members at once, not after the batch: a read in this batch may ask for them, and N-9 depends on them.</summary>
     private void Learn(ClusterState cluster)
     {
         _peers.Update(cluster);
@@ -454,7 +454,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (ready.SnapshotToInstall is { } snapshot)
             Install(snapshot);
         if (ready.EntriesToApply.Count > 0)
-            _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));
+            ToApply(ready);
         foreach (var state in ready.ReadStates)
             _reads.OnReadState(state, _raft.AppliedIndex);
         foreach (var context in ready.ReadsRefused)
@@ -489,6 +489,14 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _to.Log.Post(new LogMessage.Append(state, [.. ready.EntriesToAppend], [.. ready.MessagesAfterPersist], ready.PersistMark));
     }
 
+    private void ToApply(Ready ready)
+    {
+        // N-9: reads must wait from now on. The Apply lane may tell a client about a lease before it has published these entries.
+        if (_status.Status.AnswersAlone)
+            PublishStatus();
+        _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));
+    }
+
     private void Install(in SnapshotMetadata snapshot)
     {
         Check.That(_offered is { } offered && offered.Snapshot.Index == snapshot.Index, "raft installs only the offered snapshot");
@@ -512,7 +520,6 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     /// <summary>This member has applied everything that was committed when the wait started.</summary>
     public void Confirmed(in ReadWaiter waiter)
     {
-        _status.ReadsConfirmed++;
         if (waiter.Lease is null)
             _replies.Complete(waiter.Request, Reply.Done(waiter.Request));
         else if (_raft.Role == RaftRole.Leader)

@@ -38,7 +38,7 @@ internal readonly record struct ConsensusMessage
     public static ConsensusMessage PeerUnreachable(MemberId member) =>
         new() { Kind = ConsensusMessageKind.PeerUnreachable, Number = member.Value };
 
-    public static ConsensusMessage Of(ConsensusEvent rare) => new() { Kind = ConsensusMessageKind.Event, Event = rare };
+    public static ConsensusMessage Of(ConsensusEvent other) => new() { Kind = ConsensusMessageKind.Event, Event = other };
 }
 
 internal enum ConsensusMessageKind
@@ -67,11 +67,11 @@ internal enum ConsensusMessageKind
     /// <summary>The last connection to a peer was lost: Number = member.</summary>
     PeerUnreachable,
 
-    /// <summary>A rare event: Event.</summary>
+    /// <summary>A <see cref="ConsensusEvent"/>: Event.</summary>
     Event,
 }
 
-/// <summary>Events on the Consensus lane that are too rare to need a struct.</summary>
+/// <summary>Messages to the Consensus lane that need no struct, because they are rare or stand for many calls.</summary>
 internal abstract record ConsensusEvent
 {
     /// <summary>Commands of several clients.</summary>

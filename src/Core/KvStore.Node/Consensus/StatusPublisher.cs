@@ -12,7 +12,6 @@ internal sealed class StatusPublisher
     private Instant _leaderSince;
     private MemberId _leader;
     private long _leaderChanges;
-    private (Term Term, LogIndex LastIndex)? _aloneSince;
     private volatile NodeStatus _status;
 
     public StatusPublisher(ClusterId cluster, MemberId self)
@@ -24,8 +23,6 @@ internal sealed class StatusPublisher
     public MemberId Self { get; }
 
     public bool IsRemoved { get; set; }
-
-    public long ReadsConfirmed { get; set; }
 
     public long ReadsFailed { get; set; }
 
@@ -60,7 +57,6 @@ internal sealed class StatusPublisher
         // Update the peers of a new leader at once. Otherwise they would look dead until the next tick.
         if (raft.Role == RaftRole.Leader && _peers.Count == 0)
             OnTick(raft);
-        NoteWhetherAlone(raft, cluster);
         var before = _status;
         var status = before with
         {
@@ -81,14 +77,13 @@ internal sealed class StatusPublisher
             IsLeaving = raft.IsLeaving,
             IsStopping = admission.Closed is not null,
             Quarantine = raft.Quarantine,
-            AnswersAlone = _aloneSince is { } since && raft.AppliedIndex >= since.LastIndex && admission.Closed is null,
+            AnswersAlone = admission.Closed is null && AnswersAlone(raft, cluster),
             Counters = new NodeCounters
             {
                 ProposalsAccepted = admission.Accepted,
                 ProposalsFailed = admission.Failed,
                 ProposalsHeld = admission.Held,
                 LeaderChanges = _leaderChanges,
-                ReadsConfirmed = ReadsConfirmed,
                 ReadsFailed = ReadsFailed,
                 ReadsTimedOut = ReadsTimedOut,
                 HeartbeatsLate = HeartbeatsLate,
@@ -98,16 +93,12 @@ internal sealed class StatusPublisher
     }
 
     /// <summary>
-    /// A removed member, or this one before a restart, may have answered any entry that was in the log when this member began to lead alone.
-    /// Later entries reach no other member. A learner counts as one, because it may learn of its promotion before the leader does.
+    /// N-9: raft would confirm a read at once, and its index is applied. An entry of this term proves that the commit index covers earlier
+    /// terms. A learner counts as another member, because it may learn of its promotion before the leader does.
     /// </summary>
-    private void NoteWhetherAlone(RaftCore raft, ClusterState cluster)
-    {
-        if (raft.Role != RaftRole.Leader || cluster.Members.Members.Count != 1 || cluster.Members.Find(Self) is null || raft.Membership.IsJoint)
-            _aloneSince = null;
-        else if (_aloneSince?.Term != raft.Term)
-            _aloneSince = (raft.Term, raft.LastIndex);
-    }
+    private static bool AnswersAlone(RaftCore raft, ClusterState cluster) =>
+        raft.Role == RaftRole.Leader && cluster.Members.Members.Count == 1 && cluster.Members.Find(raft.Leader) is not null
+        && !raft.Membership.IsJoint && raft.AppliedIndex == raft.CommitIndex && raft.TermAt(raft.CommitIndex) == raft.Term;
 
     private NodeRole RoleOf(RaftCore raft)
     {
