@@ -62,7 +62,7 @@ public enum LaneRunPolicy
     /// <summary>
     /// Calling threads, as with <see cref="Callers"/>, while there seems to be only one caller: the last batches had one message
     /// each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead, and their messages gather
-    /// into the next batch. While many calls wait for a processor, it also pauses between batches. Never a shared thread.
+    /// into the next batch. Never a shared thread.
     /// </summary>
     LoneCallers,
 

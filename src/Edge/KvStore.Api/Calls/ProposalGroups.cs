@@ -21,8 +21,8 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
     /// <summary>A single client's call is accompanied by up to three work items of its connection, which bring no further commands.</summary>
     public const int WaitingWorkMin = 4;
 
-    /// <summary>With 64, three members needed a tenth more processor time. With 512, they needed no less (measured).</summary>
-    public const int CommandsMax = 256;
+    /// <summary>With 64, three members needed a tenth more processor time. Larger groups gained nothing (measured).</summary>
+    public const int CommandsMax = 128;
 
     /// <summary>Above this size, writing the bytes costs more than the messages and syncs that a group saves.</summary>
     public const int BytesMax = 256 * 1024;

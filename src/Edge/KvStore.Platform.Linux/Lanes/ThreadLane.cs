@@ -46,11 +46,6 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     /// </summary>
     private const int ChunkSlots = 512;
 
-    /// <summary>As many calls as one core handles in <see cref="GatherTime"/>, so the pause leaves no core without work.</summary>
-    private const int GatherCallsPerCoreMin = 32;
-
-    private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(1);
-
     private readonly Slot[]?[] _chunks;
     private readonly int _slots;
     private readonly int _capacity;
@@ -173,8 +168,6 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
                 if (HandleBatch())
                 {
                     runs.RunTaken(this);
-                    if (_policy == LaneRunPolicy.LoneCallers && _loneBatches == 0)
-                        GatherIfCallsWait();
                 }
                 else if (_stopping && IsEmpty)
                 {
@@ -190,16 +183,6 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         {
             Break(exception);
         }
-    }
-
-    /// <summary>
-    /// A sync costs as much processor time as several puts, however few it covers. While the processors are far behind with calls, an answer
-    /// would wait for them anyway. So the lane pauses, and its next sync covers more messages.
-    /// </summary>
-    private static void GatherIfCallsWait()
-    {
-        if (ThreadPool.PendingWorkItemCount >= GatherCallsPerCoreMin * Environment.ProcessorCount)
-            Thread.Sleep(GatherTime);
     }
 
     private bool HandleBatch()
