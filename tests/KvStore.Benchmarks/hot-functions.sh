@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Rewrites src/Apps/KvStore.Server/hot-functions.txt, the functions that the native compiler places next to each other (ADR 0027).
+# Names that no longer exist are ignored, so an old list only loses its effect. Run this after an update of .NET or Grpc.AspNetCore.
+#
+#   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/PERFORMANCE.md). Uses six ports from PORT on. Needs perf.
+set -euo pipefail
+
+readonly PROGRAMS=${1:?the directory with kvstore and kvctl is missing} PORT=${2:-23790}
+# A function with fewer samples was hit by chance.
+readonly SAMPLES_MIN=3
+LIST=$(dirname "$0")/../../src/Apps/KvStore.Server/hot-functions.txt
+WORK=$(mktemp -d)
+readonly LIST WORK
+members=()
+trap 'kill "${members[@]}" 2>/dev/null || true; wait; rm -rf "$WORK"' EXIT
+
+kvctl() { "$PROGRAMS/kvctl" --endpoints "127.0.0.1:$PORT" "$@" >/dev/null; }
+
+start() {
+  local count=$1 cluster="" i
+  for ((i = 0; i < count; i++)); do cluster+=",m$i=http://127.0.0.1:$((PORT + 3 + i))"; done
+  for ((i = 0; i < count; i++)); do
+    local client=http://127.0.0.1:$((PORT + i)) peer=http://127.0.0.1:$((PORT + 3 + i))
+    "$PROGRAMS/kvstore" --name "m$i" --data-dir "$WORK/$count-$i" --initial-cluster "${cluster#,}" --log-level error \
+      --listen-client-urls "$client" --advertise-client-urls "$client" --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" &
+    members+=("$!")
+  done
+  kvctl --dial-timeout 20s --command-timeout 20s put ready yes
+}
+
+# Prints the function of each sample in kvstore's own code.
+sample() {
+  local load clients
+  perf record --quiet --freq 2000 --output "$WORK/samples" --pid "$(IFS=,; echo "${members[*]}")" &
+  local recording=$!
+  for load in put range txn lease-keepalive watch; do
+    for clients in 1 200; do kvctl bench "$load" --clients "$clients" --conns $((1 + clients / 10)) --warm-up 0s --duration 2s; done
+  done
+  kill "$recording"
+  wait "$recording" || true
+  perf script --input "$WORK/samples" --fields ip,sym,dso | awk 'NF == 3 && $3 ~ /\/kvstore\)$/ && $2 !~ /::|unknown/ { print $2 }'
+}
+
+for count in 1 3; do
+  start "$count"
+  sample >>"$WORK/functions"
+  kill "${members[@]}"
+  wait
+  members=()
+done
+[ -s "$WORK/functions" ] || { echo "no function has a name: kvstore needs its symbols" >&2; exit 1; }
+LC_ALL=C sort "$WORK/functions" | uniq -c | awk -v min="$SAMPLES_MIN" '$1 >= min { print $2 }' >"$LIST"
+echo "$(wc -l <"$LIST") functions"
