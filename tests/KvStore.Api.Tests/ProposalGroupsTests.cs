@@ -97,6 +97,18 @@ public sealed class ProposalGroupsTests : IDisposable
     }
 
     [Fact]
+    public async Task Propose_AfterAGroupFoundNoMemory_GoesOn()
+    {
+        _node.OnGroup = static _ => throw new InsufficientMemoryException();
+        var lost = Put(_groups, ProposalGroups.BytesMax);
+        _node.OnGroup = null;
+        var next = Put(_groups);
+        _queued.Dequeue().Execute();
+        (await next).Revision.Value.Should().Be(2);
+        lost.IsCompleted.Should().BeFalse();
+    }
+
+    [Fact]
     public async Task Propose_FromManyThreadsOfThePool_AppliesEachCommandOnce()
     {
         const int count = 5_000;

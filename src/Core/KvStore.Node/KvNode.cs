@@ -122,13 +122,13 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     {
         // If a lane is full, its tick is lost, but the next one has the new time. Lanes that run only on their own thread are woken
         // only if they have work.
-        _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Clock);
+        _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Essential);
         if (!_logHandler.Rests)
-            _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Clock);
-        _apply.TryPost(ApplyMessage.Tick.Next, PostingThread.Clock);
-        _watch.TryPost(WatchMessage.Tick(now), PostingThread.Clock);
+            _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Essential);
+        _apply.TryPost(ApplyMessage.Tick.Next, PostingThread.Essential);
+        _watch.TryPost(WatchMessage.Tick(now), PostingThread.Essential);
         if (now >= _backgroundLane.RestsUntil)
-            _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Clock);
+            _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Essential);
     }
 
     // Called by the API.
@@ -143,7 +143,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) => _consensus.TryPost(ConsensusMessage.Propose(id, command));
 
-    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
+    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Essential);
 
     public bool TryAsk(RequestId id, NodeRequest request) => request.Lane switch
     {

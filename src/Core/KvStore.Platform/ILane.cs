@@ -89,8 +89,8 @@ public enum PostingThread
     Shared,
 
     /// <summary>
-    /// The ticks, by which all time limits end. Like <see cref="Shared"/>, and it runs only lanes that it posts to itself: not the
-    /// Apply lane after a commit, which may have to delete a million keys.
+    /// Work that all calls depend on: the ticks, by which time limits end, and the sending of grouped commands. Like <see cref="Shared"/>,
+    /// and it runs only lanes that it posts to itself: not the Apply lane after a commit, which may have to delete a million keys.
     /// </summary>
-    Clock,
+    Essential,
 }

@@ -11,7 +11,7 @@ public sealed class LoneReadTests
     private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(50);
 
     [Fact]
-    public void AnswersAlone_OfOneMember_HoldsUntilItStops()
+    public void AnswersAlone_OfAnIdleMember_EndsWhenItStops()
     {
         var cluster = TestCluster.Found(1, seed: 1);
         var member = cluster.Leader();

@@ -10,7 +10,7 @@ namespace KvStore.Node;
 /// writes to the store once, including the consistent index (M1), then publishes the new state, then the events, then the answers.
 /// </summary>
 /// <remarks>
-/// N-5: a reply is sent after its batch is published, so a client that has its answer can read the result. N-6: the Consensus lane
+/// N-5: a command is answered after its batch is published, so a client that has its answer can read the result. N-6: the Consensus lane
 /// learns a new membership before it learns that its entry is applied, so raft never counts votes by an old one.
 /// </remarks>
 internal sealed class ApplyLane : ILaneHandler<ApplyMessage>

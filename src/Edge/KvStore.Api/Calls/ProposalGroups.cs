@@ -67,8 +67,8 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
         {
             _open.Add(proposal);
             _openBytes += proposal.Command.Length;
-            (wasQueued, _isQueued, _hasUnsent) = (_isQueued, true, true);
             toSend = _open.Count >= CommandsMax || _openBytes >= BytesMax ? Close() : null;
+            (wasQueued, _isQueued, _hasUnsent) = (_isQueued, true, true);
         }
 
         if (!wasQueued)
@@ -89,14 +89,28 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
     {
         while (group is not null)
         {
-            // Not within the lock, because this thread may run the node's lanes.
-            if (!node.TryPropose(group))
-                Array.ForEach(group, proposal => calls.Fail(proposal.Id, EtcdErrors.TooManyRequests));
+            Send(group);
             lock (_lock)
             {
                 _closed.Dequeue();
                 _hasUnsent = _closed.TryPeek(out group) || _open.Count > 0;
             }
+        }
+    }
+
+    // Not within the lock, because this thread may run the Consensus lane.
+    private void Send(Proposal[] group)
+    {
+        try
+        {
+            if (node.TryPropose(group))
+                return;
+            foreach (var proposal in group)
+                calls.Fail(proposal.Id, EtcdErrors.TooManyRequests);
+        }
+        catch (OutOfMemoryException)
+        {
+            // A member survives a full heap, so later groups must leave. These calls end at their time limit, with an unknown outcome.
         }
     }
 }

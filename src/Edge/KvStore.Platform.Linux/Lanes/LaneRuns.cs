@@ -63,7 +63,7 @@ internal sealed class LaneRuns
     private bool MayRun(LaneRunPolicy policy) => policy switch
     {
         LaneRunPolicy.AnyPoster => true,
-        LaneRunPolicy.Callers => !_isOfLane && (_poster != PostingThread.Clock || _running is null),
+        LaneRunPolicy.Callers => !_isOfLane && (_poster != PostingThread.Essential || _running is null),
         LaneRunPolicy.LoneCallers => !_isOfLane && _poster == PostingThread.Caller,
         _ => false,
     };
