@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace KvStore.Primitives;
 
@@ -72,7 +73,18 @@ public static class Wire
         writer.Write(encoded);
     }
 
+    // Nearly all tags and most lengths have one byte, and a transaction is read several times on its way.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryReadVarint(scoped ref ReadOnlySpan<byte> source, out ulong value)
+    {
+        if (source is not [< 0x80 and var only, ..])
+            return TryReadLongVarint(ref source, out value);
+        value = only;
+        source = source[1..];
+        return true;
+    }
+
+    private static bool TryReadLongVarint(scoped ref ReadOnlySpan<byte> source, out ulong value)
     {
         value = 0;
         for (var i = 0; i < source.Length && i < VarintBytesMax; i++)
