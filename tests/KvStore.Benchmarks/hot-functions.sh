@@ -2,10 +2,11 @@
 # Rewrites src/Apps/KvStore.Server/hot-functions.txt, the functions that the native compiler places next to each other (ADR 0027).
 # Names that no longer exist are ignored, so an old list only loses its effect. Run this after an update of .NET or Grpc.AspNetCore.
 #
-#   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/PERFORMANCE.md). Uses six ports from PORT on. Needs perf.
+#   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/PERFORMANCE.md). Uses six ports from PORT on. Needs perf and ss.
 set -euo pipefail
+unset "${!ETCD_@}" "${!ETCDCTL_@}"
 
-readonly PROGRAMS=${1:?the directory with kvstore and kvctl is missing} PORT=${2:-23790}
+readonly PROGRAMS=${1:?the directory with kvstore and kvctl is missing} PORT=${2:-24610}
 # A function with fewer samples was hit by chance.
 readonly SAMPLES_MIN=3
 LIST=$(dirname "$0")/../../src/Apps/KvStore.Server/hot-functions.txt
@@ -40,6 +41,13 @@ sample() {
   wait "$recording" || true
   perf script --input "$WORK/samples" --fields ip,sym,dso | awk 'NF == 3 && $3 ~ /\/kvstore\)$/ && $2 !~ /::|unknown/ { print $2 }'
 }
+
+perf record --quiet --output "$WORK/samples" true
+# The loads must not reach a server that runs already.
+if ss --listening --tcp --no-header "sport >= :$PORT and sport <= :$((PORT + 5))" | grep .; then
+  echo "these ports are in use; name another first port" >&2
+  exit 1
+fi
 
 for count in 1 3; do
   start "$count"
