@@ -77,7 +77,7 @@ public sealed class NodeCalls
         _options.Audit?.OnProposing(call, id, kind);
         var reply = _calls.Begin(id, call, isCommand: true);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
-        return Await(call, id, reply, posted: true);
+        return Await(call, id, reply);
     }
 
     private static ReadOnlySpan<byte> Encode(in Caller caller)
@@ -96,7 +96,9 @@ public sealed class NodeCalls
         if (call is not null && request is MembershipRequest)
             _options.Audit?.OnProposing(call, id);
         var reply = _calls.Begin(id, call, isCommand: false);
-        return Await(call, id, reply, _node.TryAsk(id, request));
+        if (!_node.TryAsk(id, request))
+            _calls.Fail(id, EtcdErrors.TooManyRequests);
+        return Await(call, id, reply);
     }
 
     /// <summary>
@@ -110,7 +112,7 @@ public sealed class NodeCalls
         _calls.Prolong(id);
         lock (_merges)
             _lastMerge = _lastMerge.ContinueWith(_ => MergeStore(id), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
-        return Await(call, id, reply, posted: true);
+        return Await(call, id, reply);
     }
 
     private void MergeStore(RequestId id)
@@ -135,10 +137,8 @@ public sealed class NodeCalls
         }
     }
 
-    private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool posted)
+    private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply)
     {
-        if (!posted)
-            _calls.Fail(id, EtcdErrors.TooManyRequests);
         // Without a deadline the caller's cancellation is not observed, because it would cost a registration for each call. The reply, the
         // server's time limit or its stop ends the waiting.
         return call?.Timeout is null ? reply : AwaitWithDeadlineAsync(call, id, reply);

@@ -18,13 +18,13 @@ namespace KvStore.Api;
 /// <param name="queueLast">Runs a work item after those that wait.</param>
 internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long> waitingWork, Action<IThreadPoolWorkItem> queueLast) : IThreadPoolWorkItem
 {
-    /// <summary>A single client's call is accompanied by up to three work items of its connection, which bring no further commands.</summary>
+    /// <summary>An estimate: fewer work items are probably those of the call's own connection, which bring no further commands.</summary>
     public const int WaitingWorkMin = 4;
 
     /// <summary>With 64, three members needed a tenth more processor time. Larger groups gained nothing (measured).</summary>
     public const int CommandsMax = 128;
 
-    /// <summary>Above this size, writing the bytes costs more than the messages and syncs that a group saves.</summary>
+    /// <summary>An estimate: above this size, writing the bytes costs more than the messages and syncs that a group saves.</summary>
     public const int BytesMax = 256 * 1024;
 
     private readonly Lock _lock = new();
