@@ -73,75 +73,74 @@ public static class Wire
         writer.Write(encoded);
     }
 
-    // Nearly all tags and most lengths have one byte, and a transaction is read several times on its way.
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryReadVarint(scoped ref ReadOnlySpan<byte> source, out ulong value)
     {
-        if (source is not [< 0x80 and var only, ..])
-            return TryReadLongVarint(ref source, out value);
-        value = only;
-        source = source[1..];
-        return true;
-    }
-
-    private static bool TryReadLongVarint(scoped ref ReadOnlySpan<byte> source, out ulong value)
-    {
-        value = 0;
-        for (var i = 0; i < source.Length && i < VarintBytesMax; i++)
-        {
-            var b = source[i];
-            // Only one bit of the tenth byte belongs to a 64-bit number; decoders ignore its other bits.
-            value |= (ulong)(b & 0x7F) << (7 * i);
-            if (b < 0x80)
-            {
-                source = source[(i + 1)..];
-                return true;
-            }
-        }
-
-        return false;
+        (value, var length) = ReadVarint(source);
+        source = source[length..];
+        return length > 0;
     }
 
     /// <summary>
     /// Reads the next field: a number for varint and fixed types, the bytes for a length-delimited one. False if the bytes are not
     /// a valid field. Groups are not supported.
     /// </summary>
+    // Inlined, and no argument is passed on by reference, so that the caller's loop stays in registers: a request is read several times.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryReadField(
         scoped ref ReadOnlySpan<byte> source, out int field, out WireType type, out ulong number, out ReadOnlySpan<byte> bytes)
     {
-        field = 0;
-        type = default;
-        number = 0;
+        var head = source is [< 0x80 and var tag, < 0x80 and var small, ..] && (WireType)(tag & 7) is WireType.Varint or WireType.LengthDelimited
+            ? new FieldHead(tag, 2, small)
+            : ReadHead(source);
+        field = (int)(head.Tag >> 3);
+        type = (WireType)(head.Tag & 7);
+        number = head.Number;
         bytes = default;
-        if (!TryReadVarint(ref source, out var tag) || tag > uint.MaxValue)
+        source = source[head.Length..];
+        if (type != WireType.LengthDelimited)
+            return field != 0;
+        if (number > (ulong)source.Length)
             return false;
-        field = (int)(tag >> 3);
-        type = (WireType)(tag & 7);
-        if (field == 0)
-            return false;
-        switch (type)
-        {
-            case WireType.Varint:
-                return TryReadVarint(ref source, out number);
-            case WireType.Fixed64:
-                if (!BinaryPrimitives.TryReadUInt64LittleEndian(source, out number))
-                    return false;
-                source = source[8..];
-                return true;
-            case WireType.Fixed32:
-                if (!BinaryPrimitives.TryReadUInt32LittleEndian(source, out var fixed32))
-                    return false;
-                number = fixed32;
-                source = source[4..];
-                return true;
-            case WireType.LengthDelimited:
-                if (!TryReadVarint(ref source, out var length) || length > (ulong)source.Length)
-                    return false;
-                bytes = source[..(int)length];
-                source = source[(int)length..];
-                return true;
-            default:
-                return false;
-        }
+        bytes = source[..(int)number];
+        source = source[(int)number..];
+        number = 0;
+        return field != 0;
     }
+
+    /// <summary>The default value if the bytes are invalid.</summary>
+    private static FieldHead ReadHead(ReadOnlySpan<byte> source)
+    {
+        var (tag, tagLength) = ReadVarint(source);
+        if (tagLength == 0 || tag > uint.MaxValue)
+            return default;
+        var rest = source[tagLength..];
+        var (number, length) = (WireType)(tag & 7) switch
+        {
+            WireType.Varint or WireType.LengthDelimited => ReadVarint(rest),
+            WireType.Fixed64 when rest.Length >= sizeof(ulong) => (BinaryPrimitives.ReadUInt64LittleEndian(rest), sizeof(ulong)),
+            WireType.Fixed32 when rest.Length >= sizeof(uint) => (BinaryPrimitives.ReadUInt32LittleEndian(rest), sizeof(uint)),
+            _ => (0UL, 0),
+        };
+        return length == 0 ? default : new FieldHead((uint)tag, tagLength + length, number);
+    }
+
+    /// <summary>The length is zero if the bytes are invalid.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static (ulong Value, int Length) ReadVarint(ReadOnlySpan<byte> source)
+    {
+        var value = 0UL;
+        for (var i = 0; i < source.Length && i < VarintBytesMax; i++)
+        {
+            var b = source[i];
+            // Only one bit of the tenth byte belongs to a 64-bit number; decoders ignore its other bits.
+            value |= (ulong)(b & 0x7F) << (7 * i);
+            if (b < 0x80)
+                return (value, i + 1);
+        }
+
+        return (value, 0);
+    }
+
+    /// <summary>A field's tag and the number after it, which is its value or the length of its bytes. Length counts the bytes of both.</summary>
+    private readonly record struct FieldHead(uint Tag, int Length, ulong Number);
 }

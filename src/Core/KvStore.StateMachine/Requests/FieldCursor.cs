@@ -19,10 +19,12 @@ public ref struct FieldCursor
 
     public bool MoveNext()
     {
-        while (!_rest.IsEmpty && Wire.TryReadField(ref _rest, out var field, out var type, out _, out var bytes))
+        var rest = _rest;
+        while (!rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out var type, out _, out var bytes))
         {
             if (field != _field || type != Wire.WireType.LengthDelimited)
                 continue;
+            _rest = rest;
             Current = bytes;
             return true;
         }
