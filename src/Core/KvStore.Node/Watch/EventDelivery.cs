@@ -64,10 +64,10 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// Sends a watcher the events of its range while the stream has credit. If the credit is used up first, returns false, and
     /// <paramref name="unsent"/> is the first revision that was not sent.
     /// </summary>
-    public bool TryDeliver(WatcherState watcher, EventSequence events, Revision headerRevision, out Revision unsent)
+    public bool TryDeliver(WatchedRange range, in Recipient watcher, EventSequence events, Revision headerRevision, out Revision unsent)
     {
         unsent = default;
-        var run = watcher.Range.Run(events, watcher);
+        var run = range.Run(events, watcher);
         var position = run.FirstFrom(watcher.Next);
         while (position < run.Count)
         {
@@ -85,9 +85,10 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         return true;
     }
 
-    private void Send(WatcherState watcher, EventRun run, int from, int to, Revision headerRevision)
+    private void Send(in Recipient watcher, EventRun run, int from, int to, Revision headerRevision)
     {
-        watcher.ProgressArmed = false;
+        if (watcher.WantsProgress)
+            watcher.Watcher.ProgressArmed = false;
         EventsSent += to - from;
         var overhead = HeaderBytesMax + WatchFrame.IdBytes(watcher.Id);
         if (watcher.MayFragment && overhead + run.Bytes(from, to) >= options.FragmentBytes)
@@ -102,6 +103,6 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         watcher.Stream.Send(Frame(watcher, head: default, run, from, to, headerRevision));
     }
 
-    private static WatchFrame Frame(WatcherState watcher, ReadOnlyMemory<byte> head, EventRun run, int from, int to, Revision headerRevision) =>
+    private static WatchFrame Frame(in Recipient watcher, ReadOnlyMemory<byte> head, EventRun run, int from, int to, Revision headerRevision) =>
         new(headerRevision, watcher.Id, head, run.Pieces(from, to), run.Bytes(from, to));
 }

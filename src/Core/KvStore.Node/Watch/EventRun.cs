@@ -25,7 +25,7 @@ internal sealed class EventRun
 
     public int Count => _pieces.Length;
 
-    public static int Variant(WatcherState watcher) => ((int)watcher.Filters << 1) | (watcher.WantsPrevious ? 1 : 0);
+    public static int Variant(in Recipient watcher) => ((int)watcher.Filters << 1) | (watcher.WantsPrevious ? 1 : 0);
 
     public static EventRun Of(EventSequence events, List<int> positions, WatchFilters filters, bool withPrevious)
     {

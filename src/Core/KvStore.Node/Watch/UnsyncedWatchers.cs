@@ -123,7 +123,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
     private void Advance(WatcherState watcher, EventSequence events, Revision next, Revision upTo)
     {
         var before = watcher.Stream.BytesInFlight;
-        if (!delivery.TryDeliver(watcher, events, upTo, out var unsent))
+        if (!delivery.TryDeliver(watcher.Range, new Recipient(watcher), events, upTo, out var unsent))
             next = unsent;
         // The watchers of a step share its events.
         var held = (watcher.Stream.BytesInFlight - before) / _slice.Count;

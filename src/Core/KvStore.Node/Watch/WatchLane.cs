@@ -177,9 +177,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             // Go backwards: if a watcher becomes unsynced, the last one in the list takes its place, and that one has already been handled.
             for (var i = range.Synced.Count - 1; i >= 0; i--)
             {
-                var watcher = range.Synced[i];
-                if (!_delivery.TryDeliver(watcher, sequence, _revision, out var unsent))
-                    _unsynced.Add(watcher, unsent);
+                var synced = range.Synced[i];
+                if (!_delivery.TryDeliver(range, synced, sequence, _revision, out var unsent))
+                    _unsynced.Add(synced.Watcher, unsent);
             }
         }
 

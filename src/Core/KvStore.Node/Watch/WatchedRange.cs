@@ -16,7 +16,7 @@ internal sealed class WatchedRange(KeyInterval range)
     public int Watchers { get; set; }
 
     /// <summary>The watchers that have been sent every event up to the lane's revision. Not sorted: when one is removed, the last one takes its place.</summary>
-    public List<WatcherState> Synced { get; } = [];
+    public List<Recipient> Synced { get; } = [];
 
     /// <summary>The pass in which this range takes part. It collects no events in other passes.</summary>
     public long Pass { get; private set; }
@@ -39,23 +39,23 @@ internal sealed class WatchedRange(KeyInterval range)
     }
 
     /// <summary>The found events in the form that this kind of watcher needs. Created when first needed.</summary>
-    public EventRun Run(EventSequence events, WatcherState watcher) =>
+    public EventRun Run(EventSequence events, in Recipient watcher) =>
         _runs[EventRun.Variant(watcher)] ??= EventRun.Of(events, Hits, watcher.Filters, watcher.WantsPrevious);
 
     public void AddSynced(WatcherState watcher)
     {
         Check.That(watcher.SyncedPosition < 0, "a watcher is added to the synced list only once");
         watcher.SyncedPosition = Synced.Count;
-        Synced.Add(watcher);
+        Synced.Add(new Recipient(watcher));
     }
 
     public void RemoveSynced(WatcherState watcher)
     {
         var position = watcher.SyncedPosition;
-        Check.That(ReferenceEquals(Synced[position], watcher), "a synced watcher has its correct position in the list");
+        Check.That(ReferenceEquals(Synced[position].Watcher, watcher), "a synced watcher has its correct position in the list");
         var last = Synced[^1];
         Synced[position] = last;
-        last.SyncedPosition = position;
+        last.Watcher.SyncedPosition = position;
         Synced.RemoveAt(Synced.Count - 1);
         watcher.SyncedPosition = -1;
     }
