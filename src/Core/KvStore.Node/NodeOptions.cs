@@ -133,8 +133,9 @@ public sealed record NodeOptions
     public ulong? CatchUpEntries { get; init; }
 
     /// <summary>
-    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent. It is etcd's default. Keeping
-    /// <see cref="CatchUpBytesMax"/> would cost that memory, and 2 % of a put's processor time in the garbage collector.
+    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: a log of up to this length
+    /// is kept for a new member, a longer one not at all. It is etcd's default. Keeping <see cref="CatchUpBytesMax"/> would cost that memory,
+    /// and 3 % of a put's processor time in the garbage collector.
     /// </summary>
     public ulong LoneCatchUpEntries { get; init; } = 5_000;
 

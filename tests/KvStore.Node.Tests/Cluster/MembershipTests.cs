@@ -21,6 +21,24 @@ public sealed class MembershipTests
         cluster.Until(() => leader.Status.Members.Count == 2, "two members");
     }
 
+    [Theory]
+    [InlineData(80, false)]
+    [InlineData(150, true)]
+    public void LoneMember_KeepsItsWholeLogOrNothing_AndANewMemberCatchesUp(int puts, bool isTooLong)
+    {
+        var cluster = Published(1, seed: 19, options => options with { LoneCatchUpEntries = 100, CompactLogEvery = 2, FlushInterval = TimeSpan.FromMilliseconds(200) });
+        var first = cluster.Leader();
+        for (var i = 0; i < puts; i++)
+            cluster.AwaitOk(first, first.Put("k" + i, new string('v', 4_000)));
+        cluster.Run(TimeSpan.FromSeconds(2));
+        first.Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved && traced.A > (ulong)puts - 10).Should().Be(isTooLong);
+
+        var joined = cluster.Join(Add(cluster, first, "m9", MembershipRequestKind.AddVoter).Id, "m9");
+        cluster.Until(() => joined.Status.IsPublished, "publication");
+        joined.Get("k" + (puts - 1)).Should().HaveLength(4_000);
+        joined.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotInstalled).Should().Be(isTooLong);
+    }
+
     /// <summary>A cluster grows from one to three to one again, with a log too short for the newcomers: each begins with a snapshot.</summary>
     [Fact]
     public void GrowAndShrink_WithSnapshots()

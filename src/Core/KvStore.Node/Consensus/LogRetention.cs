@@ -35,7 +35,7 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
         if (applied < first)
             return;
         var entries = applied - first + 1;
-        var entriesMax = _options.CatchUpEntries ?? (_raft.Membership is { IsJoint: false, Voters: [_], Learners: [] } ? _options.LoneCatchUpEntries : null);
+        var entriesMax = _options.CatchUpEntries ?? LoneEntriesMax();
         var isLong = entriesMax is { } most && entries > most && entries - most > _options.CompactLogEvery;
         var isLarge = _raft.LogBytes > _options.CatchUpBytesMax;
         if (!isLong && !isLarge)
@@ -53,6 +53,14 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
         while (_cuts.TryPeek(out var cut) && cut.Index <= flushed)
             last = _cuts.Dequeue();
         return last;
+    }
+
+    /// <summary>Null if there are other members. A new member needs the whole log, or a snapshot; so a log without its start helps nobody.</summary>
+    private ulong? LoneEntriesMax()
+    {
+        if (_raft.Membership is not { IsJoint: false, Voters: [_], Learners: [] })
+            return null;
+        return _raft.FirstIndex == LogIndex.Zero.Next ? _options.LoneCatchUpEntries : 0;
     }
 
     private void Cut(LogIndex upTo)
