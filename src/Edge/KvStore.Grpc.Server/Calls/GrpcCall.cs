@@ -26,7 +26,6 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     private readonly bool _hasPlainType;
     private long _arrived;
     private IHttpRequestLifetimeFeature? _connection;
-    private ServerCallContext? _context;
     private CallClock? _clock;
     private RequestBody? _request;
     private ResponseBody? _response;
@@ -271,16 +270,13 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
         // The call has its own timer. The package would create one for each call, even if it is answered at once.
         if (Timeout is not null)
             Headers.GrpcTimeout = default;
-        var running = Entry.Run(_http);
-        // Now, because after a wait the list of features has left the processor's cache.
-        _context = features.Find<IServerCallContextFeature>()?.ServerCallContext;
-        return running;
+        return Entry.Run(_http);
     }
 
     internal ValueTask EndAnswerAsync() => _response!.EndAsync();
 
     /// <summary>The status with which the method has ended.</summary>
-    internal GrpcStatus MethodStatus => StatusOf(_context!.Status);
+    internal GrpcStatus MethodStatus => StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
 
     internal void ReleaseRequest() => _request?.Release();
 
