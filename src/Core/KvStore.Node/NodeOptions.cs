@@ -128,14 +128,14 @@ public sealed record NodeOptions
 
     /// <summary>
     /// The number of applied entries to keep, if the operator sets it and they fit in <see cref="CatchUpBytesMax"/>. Null: only the number of bytes
-    /// counts, or <see cref="LoneCatchUpEntries"/>.
+    /// counts, except on a lone member (<see cref="LoneCatchUpEntries"/>).
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
 
     /// <summary>
-    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: a log of up to this length
-    /// is kept for a new member, a longer one not at all. It is etcd's default. Keeping <see cref="CatchUpBytesMax"/> would cost that memory,
-    /// and 3 % of a put's processor time in the garbage collector.
+    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: etcd's default until the log
+    /// is cut for the first time. After that, zero applies, because a new member needs a snapshot anyway. Keeping
+    /// <see cref="CatchUpBytesMax"/> would cost that memory, and 3 % of a put's processor time in the garbage collector.
     /// </summary>
     public ulong LoneCatchUpEntries { get; init; } = 5_000;
 

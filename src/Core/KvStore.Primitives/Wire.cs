@@ -82,7 +82,7 @@ public static class Wire
 
     /// <summary>
     /// Reads the next field: a number for varint and fixed types, the bytes for a length-delimited one. False if the bytes are not
-    /// a valid field. Groups are not supported.
+    /// a valid field; the other results and <paramref name="source"/> are then undefined. Groups are not supported.
     /// </summary>
     // Inlined, and no argument is passed on by reference, so that the caller's loop stays in registers: a request is read several times.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -32,6 +32,9 @@ public sealed class MembershipTests
             cluster.AwaitOk(first, first.Put("k" + i, new string('v', 4_000)));
         cluster.Run(TimeSpan.FromSeconds(2));
         first.Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved && traced.A > (ulong)puts - 10).Should().Be(isTooLong);
+        first.LosePower();
+        first.Start();
+        cluster.Leader();
 
         var joined = cluster.Join(Add(cluster, first, "m9", MembershipRequestKind.AddVoter).Id, "m9");
         cluster.Until(() => joined.Status.IsPublished, "publication");

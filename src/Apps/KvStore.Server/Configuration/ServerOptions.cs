@@ -36,7 +36,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>Null: the node's default.</summary>
     public required ulong? SnapshotCount { get; init; }
 
-    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = Limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store. KvStore's default is 64 MiB of entries; the value shown is etcd's, and applies to a cluster of one member.");
+    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = Limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store. The value shown is etcd's. KvStore's default is 64 MiB of entries; a cluster of one member keeps only a short, complete log.");
     /// <summary>Null: the node's default limits apply.</summary>
     public required ulong? SnapshotCatchUpEntries { get; init; }
 
