@@ -1,3 +1,4 @@
+using System.Buffers;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
@@ -65,6 +66,28 @@ public class EncodedAnswer
 
     internal static Marshaller<EncodedAnswer> Marshaller { get; } = Marshallers.Create<EncodedAnswer>(
         Write, static _ => throw new NotSupportedException("answers can only be written"));
+
+    internal void CopyTo(Span<byte> destination)
+    {
+        Head.Span.CopyTo(destination);
+        destination = destination[Head.Length..];
+        if (!Body.IsEmpty)
+            Body.Span.CopyTo(destination);
+        destination = destination[Body.Length..];
+        foreach (ref readonly var piece in Rest.Span)
+        {
+            piece.Span.CopyTo(destination);
+            destination = destination[piece.Length..];
+        }
+    }
+
+    internal void WriteTo(IBufferWriter<byte> writer)
+    {
+        writer.Write(Head.Span);
+        writer.Write(Body.Span);
+        foreach (ref readonly var piece in Rest.Span)
+            writer.Write(piece.Span);
+    }
 
     /// <summary>Called when the pieces are no longer used.</summary>
     protected internal virtual void OnSent()

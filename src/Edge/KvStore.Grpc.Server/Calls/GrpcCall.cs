@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
@@ -223,7 +224,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// Sends messages that were written with <see cref="WriteFlags.BufferHint"/>. Waits if the client reads more slowly than the server
     /// sends.
     /// </summary>
-    public async ValueTask FlushAsync() => await _response!.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+    public ValueTask<FlushResult> FlushAsync() => _response!.FlushAsync(CancellationToken.None);
 
     /// <summary>The answer has the content type of the request. The package sets only the plain one.</summary>
     internal void KeepContentType()

@@ -18,7 +18,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     private readonly IHttpResponseBodyFeature _connection = connection;
 
     // The memory last rented from the pipe, and how much of it is written but not reported to the pipe. Renting and reporting each take a
-    // lock. For a hundred small events, that would cost more than the events themselves.
+    // lock. For a hundred small events, that would cost more than the events themselves. Empty while a part waits outside the pipe.
     private Memory<byte> _lent;
     private int _filled;
 
@@ -38,6 +38,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     public long Bytes => _bytes;
 
+    private int Room => _lent.Length - _filled;
+
     private bool IsLarge => _last is not null || _later is { WrittenCount: > 0 };
 
     // A unary answer is sent completely once it has begun, because its command is already executed.
@@ -49,7 +51,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             throw new InvalidOperationException("flush a large message before writing the next one");
         if (_later is not null)
             return _later.GetMemory(sizeHint);
-        if (_lent.Length - _filled < Math.Max(sizeHint, 1))
+        if (Room < Math.Max(sizeHint, 1))
         {
             Begin();
             TellFilled();
@@ -59,39 +61,50 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         return _lent[_filled..];
     }
 
-    public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+    public override Span<byte> GetSpan(int sizeHint = 0) => Room >= Math.Max(sizeHint, 1) ? _lent.Span[_filled..] : GetMemory(sizeHint).Span;
 
     public override void Advance(int bytes)
     {
         _bytes += bytes;
         if (_later is not null)
+        {
             _later.Advance(bytes);
-        else
-            _filled += bytes;
-        if (_later is null && _bytes - _flushed >= DirectBytesMax)
-            _later = new ByteWriter(AnswerTurns.Bytes);
+            return;
+        }
+
+        _filled += bytes;
+        if (_bytes - _flushed >= DirectBytesMax)
+            WriteRestLater();
     }
 
     /// <summary>Writes an encoded message of this length. Its prefix was already written.</summary>
     public void Write(EncodedAnswer answer, int length)
     {
         _counted++;
-        Append(answer.Head.Span);
         if (length > AnswerTurns.Bytes)
         {
+            this.Write(answer.Head.Span);
+            TellFilled();
             _bytes += answer.Body.Length + answer.RestBytes;
             _last = answer;
             return;
         }
 
-        Append(answer.Body.Span);
-        foreach (var piece in answer.Rest.Span)
-            Append(piece.Span);
+        if (length <= Room)
+        {
+            answer.CopyTo(_lent.Span[_filled..]);
+            Advance(length);
+        }
+        else
+        {
+            answer.WriteTo(this);
+        }
+
         answer.OnSent();
     }
 
     /// <summary>Sends what was written. Waits if the client reads more slowly than the server sends. Throws if the call has ended.</summary>
-    public override async ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
+    public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         Begin();
         TellFilled();
@@ -99,8 +112,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             _messages += Math.Max(_counted, 1);
         _counted = 0;
         _flushed = _bytes;
-        var flushed = await FlushTurnAsync().ConfigureAwait(false);
-        return IsLarge ? await WriteTurnsAsync().ConfigureAwait(false) : flushed;
+        return IsLarge ? WriteTurnsAsync() : FlushTurnAsync();
     }
 
     /// <summary>
@@ -176,13 +188,10 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         call.Middleware.OnSent(_bytes);
     }
 
-    // The usual piece fits into the memory that is already rented.
-    private void Append(ReadOnlySpan<byte> piece)
+    private void WriteRestLater()
     {
-        if (_later is null && piece.TryCopyTo(_lent.Span[_filled..]))
-            Advance(piece.Length);
-        else
-            this.Write(piece);
+        TellFilled();
+        _later = new ByteWriter(AnswerTurns.Bytes);
     }
 
     private void Begin()
@@ -206,6 +215,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     private async ValueTask<FlushResult> WriteTurnsAsync()
     {
+        await FlushTurnAsync().ConfigureAwait(false);
         var unflushed = 0;
         if (_later is not null)
             unflushed = await WritePieceAsync(_later.WrittenMemory, unflushed).ConfigureAwait(false);
