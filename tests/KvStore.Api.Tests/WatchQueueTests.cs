@@ -64,14 +64,14 @@ public sealed class WatchQueueTests
         {
             await _queue.WaitAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(30));
             while (_queue.TryRead(out var frame))
-                frame.HeaderRevision.Value.Should().Be(expected++);
+                frame.Content.HeaderRevision.Value.Should().Be(expected++);
         }
 
         await lane;
         _queue.Count.Should().Be(0);
     }
 
-    private static WatchFrame Frame(long revision) => new(new Revision(revision), WatchId: 0, default, default, 0);
+    private static WatchFrame Frame(long revision) => new(WatchId: 0, new(new Revision(revision)));
 
     private void Write(params ReadOnlySpan<long> revisions)
     {
@@ -84,7 +84,7 @@ public sealed class WatchQueueTests
     {
         List<long> read = [];
         while (read.Count < atMost && _queue.TryRead(out var frame))
-            read.Add(frame.HeaderRevision.Value);
+            read.Add(frame.Content.HeaderRevision.Value);
         return read;
     }
 }

@@ -61,6 +61,39 @@ public sealed class WatchServiceTests : IAsyncLifetime
         revisions.Should().Equal(Enumerable.Range(2, puts).Select(revision => (long)revision));
     }
 
+    // The sizes lie around the limits at which a response is copied in one piece, in several, or not at all. Watchers with and without
+    // prev_kv take turns, so a stream's writer sees the same content, another one of the same revision, and a new revision.
+    [Fact]
+    public async Task Watchers_OfOneStream_GetValuesOfEverySizeUnchanged()
+    {
+        const int Watchers = 20;
+        using var watch = Open();
+        for (var id = 0; id < Watchers; id++)
+        {
+            await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k"), PrevKv = id % 3 == 0 } });
+            (await NextAsync(watch)).Created.Should().BeTrue();
+        }
+
+        var random = new Prng(1);
+        int[] sizes = [0, 300, 4_000, 16_300, 32_700, 70_000];
+        var values = Enumerable.Range(0, 60).Select(i => new string((char)('a' + (i % 26)), sizes[random.Below(sizes.Length)] + random.Below(100))).ToList();
+        foreach (var value in values)
+            await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", value));
+
+        var seen = new int[Watchers];
+        while (seen.Sum() < Watchers * values.Count)
+        {
+            var response = await NextAsync(watch);
+            foreach (var change in response.Events)
+            {
+                var at = seen[response.WatchId]++;
+                response.Header.Revision.Should().BeGreaterThanOrEqualTo(change.Kv.ModRevision);
+                (change.Kv.ModRevision, change.Kv.Value.ToStringUtf8(), change.PrevKv?.Value.ToStringUtf8())
+                    .Should().Be((at + 2L, values[at], response.WatchId % 3 == 0 && at > 0 ? values[at - 1] : null));
+            }
+        }
+    }
+
     [Fact]
     public async Task Watch_Progress_IsAnsweredForTheStream()
     {

@@ -176,23 +176,25 @@ public sealed class SlowStreamTests
         stream.ReadAll().Show().Should().Equal("1@6: a=6@6");
     }
 
-    // W14
-    [Fact]
-    public void LargeTransaction_ArrivesWhole_UnlessItsWatcherTakesFragments()
+    // W14. The two watchers share their events, whichever is served first.
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(1, 0)]
+    public void LargeTransaction_ArrivesWhole_UnlessItsWatcherTakesFragments(long whole, long inFragments)
     {
         var fixture = new WatchFixture(Options() with { FragmentBytes = 1000, FrameBytesMax = 500 });
         var stream = fixture.OpenStream();
-        stream.Create("k", "l");
-        stream.Create("k", "l", fragment: true);
+        stream.Create("k", "l", fragment: inFragments == 0);
+        stream.Create("k", "l", fragment: inFragments == 1);
         fixture.Commit(Enumerable.Range(0, 20).Select(i => Change.Put($"k{i:00}", new string('x', 100))).ToArray());
         var responses = stream.ReadAll().ToLookup(response => response.WatchId);
-        responses[0].Should().ContainSingle().Which.Events.Should().HaveCount(20);
-        var fragments = responses[1].ToList();
+        responses[whole].Should().ContainSingle().Which.Events.Should().HaveCount(20);
+        var fragments = responses[inFragments].ToList();
         fragments.Count.Should().BeGreaterThan(2);
         Assert.All(fragments.SkipLast(1), response => response.Fragment.Should().BeTrue());
         fragments[^1].Fragment.Should().BeFalse();
         Assert.All(fragments, response => response.CalculateSize().Should().BeInRange(1, 1000));
-        fragments.SelectMany(response => response.Events).Should().Equal(responses[0].Single().Events);
+        fragments.SelectMany(response => response.Events).Should().Equal(responses[whole].Single().Events);
     }
 
     // A fragment has at least one event, however large.

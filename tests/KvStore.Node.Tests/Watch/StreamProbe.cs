@@ -7,6 +7,7 @@ namespace KvStore.Node.Tests;
 internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWatchStreamSink
 {
     private readonly Queue<WatchFrame> _frames = new();
+    private KeptCredit _credit;
 
     public WatchStreamId Id => id;
 
@@ -20,6 +21,8 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
 
     public int Unflushed { get; private set; }
 
+    public int CreditMessages { get; private set; }
+
     public bool TryWrite(in WatchFrame frame)
     {
         if (IsGone)
@@ -28,6 +31,8 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         Unflushed++;
         return true;
     }
+
+    public WatchCredit AskForCredit() => _credit.Ask();
 
     public bool IsGivenUp { get; private set; }
 
@@ -44,7 +49,13 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
     {
         if (!_frames.TryDequeue(out var frame))
             return null;
-        fixture.Post(WatchMessage.Credit(id, 1, frame.Length));
+        var credit = new WatchCredit(1, frame.Length);
+        if (!_credit.TryKeep(credit))
+        {
+            CreditMessages++;
+            fixture.Post(WatchMessage.Credit(id, credit));
+        }
+
         return Decode(frame);
     }
 
@@ -112,16 +123,16 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         var stream = new MemoryStream();
         Span<byte> id = stackalloc byte[WatchFrame.IdBytesMax];
         stream.Write(id[..frame.WriteId(id)]);
-        stream.Write(frame.Head.Span);
+        stream.Write(frame.Content.Head.Span);
         var head = stream.Length;
-        foreach (var piece in frame.Events.Span)
+        foreach (var piece in frame.Content.Events.Span)
             stream.Write(piece.Span);
-        Assert.Equal(frame.EventsBytes, stream.Length - head);
+        Assert.Equal(frame.Content.EventsBytes, stream.Length - head);
         var body = stream.ToArray();
         var response = WatchResponse.Parser.ParseFrom(body);
         // Field by field what etcd's encoder would have written.
         Assert.Equal(response.ToByteArray(), body);
-        response.Header = new ResponseHeader { Revision = frame.HeaderRevision.Value };
+        response.Header = new ResponseHeader { Revision = frame.Content.HeaderRevision.Value };
         return response;
     }
 }

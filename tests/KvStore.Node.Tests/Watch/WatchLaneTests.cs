@@ -271,9 +271,11 @@ public sealed class WatchLaneTests
         frames.Clear();
         _fixture.Put("a");
         frames.Should().HaveCount(3);
-        frames[0].Events.Span[0].Equals(frames[1].Events.Span[0]).Should().BeTrue();
+        frames[0].Content.Events.Span[0].Equals(frames[1].Content.Events.Span[0]).Should().BeTrue();
         // A creation has no prev_kv: even who wants it gets the same bytes.
-        frames[0].Events.Span[0].Equals(frames[2].Events.Span[0]).Should().BeTrue();
+        frames[0].Content.Events.Span[0].Equals(frames[2].Content.Events.Span[0]).Should().BeTrue();
+        // The two watchers of the same kind share the whole response.
+        frames.Select(frame => frame.Content).Distinct(ReferenceEqualityComparer.Instance).Should().HaveCount(2);
     }
 
     [Fact]
@@ -315,6 +317,8 @@ public sealed class WatchLaneTests
         public void Flush()
         {
         }
+
+        public WatchCredit AskForCredit() => default;
 
         public void GiveUp()
         {

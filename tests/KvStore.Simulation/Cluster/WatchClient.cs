@@ -103,6 +103,7 @@ internal sealed class WatchClient(NodeRun run, int number)
         private readonly SimulatedProcess _process;
         private readonly WatchStreamId _id;
         private readonly Dictionary<long, WatchChecker> _judges = [];
+        private KeptCredit _credit;
 
         private Session(WatchClient client, NodeMember member)
         {
@@ -141,7 +142,7 @@ internal sealed class WatchClient(NodeRun run, int number)
         {
             if (IsOver)
                 return false;
-            ReturnLater(frame.Length);
+            SendLater(new WatchCredit(1, frame.Length));
             var response = Decode(frame);
             if (response.WatchId == -1)
             {
@@ -165,6 +166,8 @@ internal sealed class WatchClient(NodeRun run, int number)
         {
         }
 
+        public WatchCredit AskForCredit() => _credit.Ask();
+
         public void GiveUp()
         {
         }
@@ -184,11 +187,19 @@ internal sealed class WatchClient(NodeRun run, int number)
                 MayFragment: _client.Chance(2))));
         }
 
-        private void ReturnLater(long bytes) => _process.After(_client.World.Between(TimeSpan.Zero, _client._slowness), () =>
+        private void SendLater(WatchCredit credit) => Later(() =>
         {
-            if (!_node.TryPost(WatchMessage.Credit(_id, 1, bytes)))
-                ReturnLater(bytes);
+            if (!_credit.TryKeep(credit))
+                Return(credit);
         });
+
+        private void Return(WatchCredit credit)
+        {
+            if (!_node.TryPost(WatchMessage.Credit(_id, credit)))
+                Later(() => Return(credit));
+        }
+
+        private void Later(Action act) => _process.After(_client.World.Between(TimeSpan.Zero, _client._slowness), act);
 
         /// <summary>A member that refuses a message of a stream loses the stream: nothing on it may be missing.</summary>
         private void Post(in WatchMessage message)
@@ -202,11 +213,11 @@ internal sealed class WatchClient(NodeRun run, int number)
         private static WatchResponse Decode(in WatchFrame frame)
         {
             var bytes = new ByteWriter();
-            bytes.Write(frame.Head.Span);
-            foreach (var piece in frame.Events.Span)
+            bytes.Write(frame.Content.Head.Span);
+            foreach (var piece in frame.Content.Events.Span)
                 bytes.Write(piece.Span);
             var response = WatchResponse.Parser.ParseFrom(bytes.WrittenSpan);
-            response.Header = new ResponseHeader { Revision = frame.HeaderRevision.Value };
+            response.Header = new ResponseHeader { Revision = frame.Content.HeaderRevision.Value };
             response.WatchId = frame.WatchId;
             return response;
         }

@@ -71,7 +71,7 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         var position = run.FirstFrom(watcher.Next);
         while (position < run.Count)
         {
-            if (!watcher.Stream.HasCredit)
+            if (!watcher.Stream.TryGetCredit())
             {
                 unsent = run.RevisionAt(position);
                 return false;
@@ -90,19 +90,23 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         if (watcher.WantsProgress)
             watcher.Watcher.ProgressArmed = false;
         EventsSent += to - from;
-        var overhead = HeaderBytesMax + WatchFrame.IdBytes(watcher.Id);
-        if (watcher.MayFragment && overhead + run.Bytes(from, to) >= options.FragmentBytes)
-        {
-            while (run.EndOfFragment(from, to, overhead, options.FragmentBytes) is var end && end < to)
-            {
-                watcher.Stream.Send(Frame(watcher, WatchHead.Fragment, run, from, end, headerRevision));
-                from = end;
-            }
-        }
-
-        watcher.Stream.Send(Frame(watcher, head: default, run, from, to, headerRevision));
+        if (watcher.MayFragment)
+            from = SendFragments(watcher, run, from, to, headerRevision);
+        watcher.Stream.Send(new WatchFrame(watcher.Id, run.Content(from, to, headerRevision)));
     }
 
-    private static WatchFrame Frame(in Recipient watcher, ReadOnlyMemory<byte> head, EventRun run, int from, int to, Revision headerRevision) =>
-        new(headerRevision, watcher.Id, head, run.Pieces(from, to), run.Bytes(from, to));
+    /// <summary>Sends all fragments of a response but the last, which is not marked as one. Returns the first event of the last.</summary>
+    private int SendFragments(in Recipient watcher, EventRun run, int from, int to, Revision headerRevision)
+    {
+        var overhead = HeaderBytesMax + WatchFrame.IdBytes(watcher.Id);
+        if (overhead + run.Bytes(from, to) < options.FragmentBytes)
+            return from;
+        while (run.EndOfFragment(from, to, overhead, options.FragmentBytes) is var end && end < to)
+        {
+            watcher.Stream.Send(new WatchFrame(watcher.Id, run.Content(from, end, headerRevision) with { Head = WatchHead.Fragment }));
+            from = end;
+        }
+
+        return from;
+    }
 }

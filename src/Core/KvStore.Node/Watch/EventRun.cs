@@ -16,6 +16,10 @@ internal sealed class EventRun
     // The number of bytes before each event. The last item is the total size.
     private readonly long[] _offsets;
 
+    // The content last made, and its first event. Synced watchers all ask for the same one.
+    private WatchContent? _content;
+    private int _contentFrom;
+
     private EventRun(ReadOnlyMemory<byte>[] pieces, Revision[] revisions, long[] offsets)
     {
         _pieces = pieces;
@@ -99,7 +103,13 @@ internal sealed class EventRun
 
     public long Bytes(int from, int to) => _offsets[to] - _offsets[from];
 
-    public ReadOnlyMemory<ReadOnlyMemory<byte>> Pieces(int from, int to) => _pieces.AsMemory(from, to - from);
+    /// <summary>A response with these events. All responses of a pass have the same header.</summary>
+    public WatchContent Content(int from, int to, Revision headerRevision)
+    {
+        if (_content is null || _contentFrom != from || _content.Events.Length != to - from)
+            (_content, _contentFrom) = (new(headerRevision) { Events = _pieces.AsMemory(from, to - from), EventsBytes = Bytes(from, to) }, from);
+        return _content;
+    }
 
     private int EndOfRevision(int from)
     {

@@ -48,7 +48,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
     /// <summary>Call this when a stream gets credit, or gets unsynced watchers while it has credit.</summary>
     public void Wake(WatchStream stream)
     {
-        if (stream.IsQueued || stream.Unsynced.Count == 0 || !stream.HasCredit)
+        if (stream.IsQueued || stream.Unsynced.Count == 0 || !stream.TryGetCredit())
             return;
         stream.IsQueued = true;
         _ready.Enqueue(stream);
@@ -79,7 +79,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
         while (_slice.Count < options.SliceWatchersMax && _ready.TryDequeue(out var stream))
         {
             stream.IsQueued = false;
-            if (!stream.HasCredit)
+            if (!stream.TryGetCredit())
                 continue;
             _visited.Add(stream);
             foreach (var watcher in stream.Unsynced)
@@ -122,11 +122,11 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
 
     private void Advance(WatcherState watcher, EventSequence events, Revision next, Revision upTo)
     {
-        var before = watcher.Stream.BytesInFlight;
+        var before = watcher.Stream.BytesWritten;
         if (!delivery.TryDeliver(watcher.Range, new Recipient(watcher), events, upTo, out var unsent))
             next = unsent;
         // The watchers of a step share its events.
-        var held = (watcher.Stream.BytesInFlight - before) / _slice.Count;
+        var held = (watcher.Stream.BytesWritten - before) / _slice.Count;
         watcher.Stream.HoldPast(held);
         _pastBytes += held;
         if (next == watcher.Next)

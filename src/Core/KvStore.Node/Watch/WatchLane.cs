@@ -12,6 +12,7 @@ namespace KvStore.Node;
 /// WA-2: a watcher gets no event and no progress below its start (W4).
 /// WA-3: a stream without credit needs memory only for its watchers' cursors (W8).
 /// WA-4: the lane's revision never decreases. If commits are missing, synced watchers become unsynced; the gap is never skipped.
+/// WA-5: a stream with unsynced watchers is queued to catch up, or has asked its sink for credit. So it never waits for a tick.
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
@@ -117,7 +118,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
                 RequestProgress(stream);
                 break;
             case WatchMessageKind.Credit:
-                _unsynced.OnFreed(stream.ReturnCredit(message.Frames, message.Bytes));
+                stream.OnCreditMessage(message.Returned);
                 _unsynced.Wake(stream);
                 break;
             case WatchMessageKind.CloseStream:
@@ -224,7 +225,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             var stream = watcher.Stream;
             Remove(watcher);
             // As in etcd, the revision in the header is zero, because the watcher has not seen all events up to any current revision.
-            stream.Send(new WatchFrame(Revision.Zero, watcher.Id, WatchHead.Compacted(compacted), default, 0));
+            stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = WatchHead.Compacted(compacted) }));
         }
 
         _overtaken.Clear();
@@ -232,7 +233,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
 
     private void Open(WatchStreamId id, IWatchStreamSink sink)
     {
-        var stream = new WatchStream(id, sink, _unflushed, _options);
+        var stream = new WatchStream(id, sink, _unflushed, _unsynced, _options);
         PlanProgress(stream);
         _streams.Add(id, stream);
     }
@@ -242,7 +243,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         foreach (var watcher in stream.Watchers.Values)
             Detach(watcher);
         stream.Watchers.Clear();
-        _unsynced.OnFreed(stream.Close());
+        stream.Close();
         _streams.Remove(stream.Id);
         if (stream.ProgressRequested)
             _progressRequests.Remove(stream);
@@ -282,7 +283,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         stream.ProgressWatchers += watcher.WantsProgress ? 1 : 0;
         _index.Add(watcher, range);
         _watchers++;
-        stream.Send(new WatchFrame(current, watcher.Id, WatchHead.Created, default, 0));
+        stream.Send(new WatchFrame(watcher.Id, new(current) { Head = WatchHead.Created }));
         if (watcher.Next > _revision)
             watcher.Range.AddSynced(watcher);
         else
@@ -290,14 +291,14 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     }
 
     private static void Refuse(WatchStream stream, Revision current, ReadOnlySpan<byte> reason) =>
-        stream.Send(new WatchFrame(current, WatchHead.NoWatcher, WatchHead.Refused(reason), default, 0));
+        stream.Send(new WatchFrame(WatchHead.NoWatcher, new(current) { Head = WatchHead.Refused(reason) }));
 
     private void Cancel(WatchStream stream, long watchId)
     {
         if (!stream.Watchers.TryGetValue(watchId, out var watcher))
             return;
         Remove(watcher);
-        stream.Send(new WatchFrame(_revision, watchId, WatchHead.Canceled, default, 0));
+        stream.Send(new WatchFrame(watchId, new(_revision) { Head = WatchHead.Canceled }));
     }
 
     private void Remove(WatcherState watcher)
@@ -337,7 +338,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             if (!IsComplete(stream))
                 continue;
             if (stream.Watchers.Count > 0)
-                stream.Send(new WatchFrame(_revision, WatchHead.NoWatcher, default, default, 0) { IsProgress = true });
+                stream.Send(new WatchFrame(WatchHead.NoWatcher, new(_revision)));
             stream.ProgressRequested = false;
             _progressRequests.RemoveAt(i);
         }
@@ -371,6 +372,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
                 continue;
             }
 
+            stream.AskForCredit();
             framesInFlight += stream.FramesInFlight;
             bytesInFlight += stream.BytesInFlight;
             if (stream.StalledFor(now) >= _options.StallMax && stream.PastBytes > 0 && _unsynced.IsHeldUp)
@@ -395,8 +397,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         {
             if (!watcher.WantsProgress)
                 continue;
-            if (watcher.ProgressArmed && watcher.IsSynced && watcher.ProgressFrom <= _revision && stream.HasCredit)
-                stream.Send(new WatchFrame(_revision, watcher.Id, default, default, 0) { IsProgress = true });
+            if (watcher.ProgressArmed && watcher.IsSynced && watcher.ProgressFrom <= _revision && stream.TryGetCredit())
+                stream.Send(new WatchFrame(watcher.Id, new(_revision)));
             watcher.ProgressArmed = true;
         }
     }

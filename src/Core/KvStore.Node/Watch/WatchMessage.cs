@@ -23,9 +23,7 @@ public readonly record struct WatchMessage
 
     public long WatchId { get; private init; }
 
-    public int Frames { get; private init; }
-
-    public long Bytes { get; private init; }
+    public WatchCredit Returned { get; private init; }
 
     public Instant Now { get; private init; }
 
@@ -50,8 +48,8 @@ public readonly record struct WatchMessage
     public static WatchMessage RequestProgress(WatchStreamId stream) =>
         new() { Kind = WatchMessageKind.RequestProgress, Stream = stream };
 
-    public static WatchMessage Credit(WatchStreamId stream, int frames, long bytes) =>
-        new() { Kind = WatchMessageKind.Credit, Stream = stream, Frames = frames, Bytes = bytes };
+    public static WatchMessage Credit(WatchStreamId stream, WatchCredit returned) =>
+        new() { Kind = WatchMessageKind.Credit, Stream = stream, Returned = returned };
 
     public static WatchMessage Tick(Instant now) => new() { Kind = WatchMessageKind.Tick, Now = now };
 
@@ -82,7 +80,7 @@ public enum WatchMessageKind
     /// <summary>The client asks for the progress of its whole stream.</summary>
     RequestProgress,
 
-    /// <summary>Frames of a stream were sent to the client, so their credit is returned.</summary>
+    /// <summary>Frames of a stream were sent to the client after the lane had asked for their credit.</summary>
     Credit,
 
     /// <summary>A tick: sends progress notifications, finds missed commits and updates the statistics.</summary>

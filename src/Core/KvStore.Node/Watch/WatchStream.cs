@@ -6,13 +6,15 @@ namespace KvStore.Node;
 /// <param name="id">The number of the stream.</param>
 /// <param name="sink">Receives the stream's frames.</param>
 /// <param name="unflushed">The lane's list of streams with new frames since their last flush.</param>
+/// <param name="unsynced">Counts the past events that wait for the clients of all streams.</param>
 /// <param name="options">The limits of the stream's credit.</param>
-internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, WatchLaneOptions options)
+internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, UnsyncedWatchers unsynced, WatchLaneOptions options)
 {
     private bool _isUnflushed;
     private bool _hasTaken = true;
     private Instant _waitsSince;
     private int _framesInFlight;
+    private long _bytesReturned;
     private long _nextId;
 
     public WatchStreamId Id { get; } = id;
@@ -23,15 +25,16 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
 
     public LinkedList<WatcherState> Unsynced { get; } = [];
 
+    /// <summary>Includes sent frames whose credit the sink still keeps.</summary>
     public int FramesInFlight => _framesInFlight;
 
-    public long BytesInFlight { get; private set; }
+    public long BytesInFlight => BytesWritten - _bytesReturned;
+
+    /// <summary>The bytes of all frames so far.</summary>
+    public long BytesWritten { get; private set; }
 
     /// <summary>The number of bytes of past events that wait for this stream's client.</summary>
     public long PastBytes { get; private set; }
-
-    /// <summary>True if events may be sent. The last frame may exceed the limit by its own length.</summary>
-    public bool HasCredit => !IsOver && _framesInFlight < options.StreamFramesMax && BytesInFlight < options.StreamBytesMax;
 
     /// <summary>True if the stream has ended.</summary>
     public bool IsOver { get; private set; }
@@ -47,6 +50,21 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
 
     public Instant ProgressDue { get; set; }
 
+    private bool IsWithinLimits => _framesInFlight < options.StreamFramesMax && BytesInFlight < options.StreamBytesMax;
+
+    /// <summary>
+    /// True if events may be sent. The last frame may exceed the limit by its own length. Otherwise the stream has ended, or a Credit
+    /// message follows when its client reads.
+    /// </summary>
+    public bool TryGetCredit()
+    {
+        if (IsOver)
+            return false;
+        if (!IsWithinLimits)
+            AskForCredit();
+        return IsWithinLimits;
+    }
+
     /// <summary>False if the stream has ended.</summary>
     public bool Send(in WatchFrame frame)
     {
@@ -59,7 +77,7 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
         }
 
         _framesInFlight++;
-        BytesInFlight += frame.Length;
+        BytesWritten += frame.Length;
         if (!_isUnflushed)
             unflushed.Add(this);
         _isUnflushed = true;
@@ -72,19 +90,27 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
         sink.Flush();
     }
 
-    /// <summary>Returns the credit of sent frames. The result is the number of freed bytes of past events, in proportion to all bytes on their way.</summary>
-    public long ReturnCredit(int frames, long bytes)
+    /// <summary>Takes the credit that the sink has kept. Its next credit comes in a message.</summary>
+    public void AskForCredit()
     {
-        _hasTaken = true;
-        var freed = BytesInFlight == bytes ? PastBytes : PastBytes * bytes / Math.Max(BytesInFlight, 1);
-        _framesInFlight -= frames;
-        BytesInFlight -= bytes;
-        PastBytes -= freed;
-        Check.That(_framesInFlight >= 0 && BytesInFlight >= 0, "a stream returns at most the credit that it used");
-        return freed;
+        if (_framesInFlight > 0)
+            Return(sink.AskForCredit());
     }
 
-    public void HoldPast(long bytes) => PastBytes += bytes;
+    public void OnCreditMessage(WatchCredit credit)
+    {
+        Return(credit);
+        // Other streams may wait for this memory.
+        if (PastBytes > 0)
+            AskForCredit();
+    }
+
+    /// <summary>Counts bytes of the frames just written as past events, until they are sent.</summary>
+    public void HoldPast(long bytes)
+    {
+        AskForCredit();
+        PastBytes += bytes;
+    }
 
     /// <summary>How long the client has read nothing although frames are waiting. Call this at each tick.</summary>
     public TimeSpan StalledFor(Instant now)
@@ -98,13 +124,11 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
     /// <summary>Asks the edge to end the stream.</summary>
     public void GiveUp() => sink.GiveUp();
 
-    /// <summary>Marks the stream as ended; it may still be in a queue of the lane. Returns the number of freed bytes of past events.</summary>
-    public long Close()
+    /// <summary>Marks the stream as ended; it may still be in a queue of the lane.</summary>
+    public void Close()
     {
         IsOver = true;
-        var freed = PastBytes;
-        PastBytes = 0;
-        return freed;
+        FreePast(PastBytes);
     }
 
     /// <summary>The next free id, starting from 0, as in etcd.</summary>
@@ -113,5 +137,23 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
         while (Watchers.ContainsKey(_nextId))
             _nextId++;
         return _nextId++;
+    }
+
+    /// <summary>Past events are freed in proportion to all bytes on their way.</summary>
+    private void Return(WatchCredit credit)
+    {
+        if (credit.Frames == 0)
+            return;
+        _hasTaken = true;
+        FreePast(BytesInFlight == credit.Bytes ? PastBytes : PastBytes * credit.Bytes / Math.Max(BytesInFlight, 1));
+        _framesInFlight -= credit.Frames;
+        _bytesReturned += credit.Bytes;
+        Check.That(_framesInFlight >= 0 && BytesInFlight >= 0, "a stream returns at most the credit that it used");
+    }
+
+    private void FreePast(long bytes)
+    {
+        PastBytes -= bytes;
+        unsynced.OnFreed(bytes);
     }
 }

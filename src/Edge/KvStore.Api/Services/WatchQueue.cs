@@ -15,6 +15,7 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     private Queue<WatchFrame> _flushed = new();     // under the lock
     private Queue<WatchFrame> _taken = new();       // used by the reader
     private ManualResetValueTaskSourceCore<bool> _arrival = new() { RunContinuationsAsynchronously = true };
+    private KeptCredit _credit;                     // under the lock
     private bool _isWaitedFor;
     private volatile bool _isClosed;
 
@@ -62,6 +63,19 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 
         if (wakes)
             _arrival.SetResult(true);
+    }
+
+    public WatchCredit AskForCredit()
+    {
+        lock (_lock)
+            return _credit.Ask();
+    }
+
+    /// <summary>False if the reader must post this credit to the lane.</summary>
+    public bool TryKeepCredit(WatchCredit sent)
+    {
+        lock (_lock)
+            return _credit.TryKeep(sent);
     }
 
     public bool TryRead(out WatchFrame frame)

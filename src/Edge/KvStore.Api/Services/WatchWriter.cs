@@ -1,13 +1,12 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Primitives;
 
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes the frames of one stream and returns their credit to the lane when the connection has accepted them. So the client's flow-control
-/// window limits how much the lane sends.
+/// Writes the frames of one stream and returns their credit when the connection has accepted them. So the client's flow-control window
+/// limits how much the lane sends.
 /// </summary>
 internal sealed class WatchWriter(
     WatchStreamId stream, WatchQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, ResponseHeaders headers, WatchLaneSender lane, ServiceMeasures measures, ApiOptions options)
@@ -23,50 +22,62 @@ internal sealed class WatchWriter(
     private readonly byte[] _header = new byte[ResponseHeaders.BytesMax + WatchFrame.IdBytesMax];
     private readonly EncodedAnswer _answer = new();
 
-    // What the header's bytes stand for. The watchers of a stream usually get the same revision one after the other.
-    private (Revision Revision, int Length)? _encoded;
+    // What the answer and the header's bytes stand for. The watchers of a stream often get the same content one after the other, and
+    // usually the same revision.
+    private WatchContent? _content;
+    private int _headerBytes;
+    private bool _followsAnswer;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         responses.WriteOptions = _unflushed;
-        var followsAnswer = false;
         while (!cancellationToken.IsCancellationRequested)
         {
             await queue.WaitAsync().ConfigureAwait(false);
             // The term may have changed.
-            _encoded = null;
-            var (sent, bytes) = (default(SentFrames), 0L);
+            _content = null;
+            var sent = default(SentFrames);
             var started = options.Time.GetTimestamp();
-            while (bytes < options.WatchFlushBytes && queue.TryRead(out var frame))
+            while (sent.Credit.Bytes < options.WatchFlushBytes && queue.TryRead(out var frame))
             {
-                // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
-                var isAnswer = frame.Events.IsEmpty;
-                if (isAnswer || followsAnswer)
-                    await call.BeginFrameAsync(cancellationToken).ConfigureAwait(false);
-                followsAnswer = isAnswer;
-                await WriteAsync(frame).ConfigureAwait(false);
-                if (frame.EventsBytes >= LargeFrameBytes)
-                    await call.FlushAsync().ConfigureAwait(false);
                 sent.Add(frame);
-                bytes += frame.Length;
+                var isUsual = frame.Content.EventsBytes is > 0 and < LargeFrameBytes && !_followsAnswer;
+                await (isUsual ? WriteAsync(frame) : WriteApartAsync(frame, cancellationToken)).ConfigureAwait(false);
             }
 
-            if (sent.Count == 0)
+            if (sent.Credit.Frames == 0)
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));
             await call.FlushAsync().ConfigureAwait(false);
-            await lane.PostAsync(WatchMessage.Credit(stream, sent.Count, bytes), cancellationToken).ConfigureAwait(false);
+            if (!queue.TryKeepCredit(sent.Credit))
+                await lane.PostAsync(WatchMessage.Credit(stream, sent.Credit), cancellationToken).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Writes a frame that is not simply appended: an answer to a request, the frame after one, or a large one.</summary>
+    private async Task WriteApartAsync(WatchFrame frame, CancellationToken cancellationToken)
+    {
+        // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
+        var isAnswer = frame.Content.Events.IsEmpty;
+        if (isAnswer || _followsAnswer)
+            await call.BeginFrameAsync(cancellationToken).ConfigureAwait(false);
+        _followsAnswer = isAnswer;
+        await WriteAsync(frame).ConfigureAwait(false);
+        if (frame.Content.EventsBytes >= LargeFrameBytes)
+            await call.FlushAsync().ConfigureAwait(false);
     }
 
     private Task WriteAsync(in WatchFrame frame)
     {
-        if (_encoded?.Revision != frame.HeaderRevision)
-            _encoded = (frame.HeaderRevision, headers.Write(_header, frame.HeaderRevision));
-        var length = _encoded.Value.Length;
-        _answer.Head = _header.AsMemory(0, length + frame.WriteId(_header.AsSpan(length)));
-        _answer.Body = frame.Head;
-        (_answer.Rest, _answer.RestBytes) = (frame.Events, frame.EventsBytes);
+        var content = frame.Content;
+        if (!ReferenceEquals(content, _content))
+        {
+            if (content.HeaderRevision != _content?.HeaderRevision)
+                _headerBytes = headers.Write(_header, content.HeaderRevision);
+            (_content, _answer.Body, _answer.Rest, _answer.RestBytes) = (content, content.Head, content.Events, content.EventsBytes);
+        }
+
+        _answer.Head = _header.AsMemory(0, _headerBytes + frame.WriteId(_header.AsSpan(_headerBytes)));
         return responses.WriteAsync(_answer);
     }
 }
@@ -81,25 +92,26 @@ internal struct SentFrames
     private int _events;
     private int _progress;
 
-    public int Count { get; private set; }
+    public WatchCredit Credit { get; private set; }
 
     public void Add(in WatchFrame frame)
     {
-        Count++;
-        _events += frame.Events.Length;
-        if (frame.IsProgress)
+        var content = frame.Content;
+        Credit = new WatchCredit(Credit.Frames + 1, Credit.Bytes + frame.Length);
+        _events += content.Events.Length;
+        if (content.IsProgress)
             _progress++;
-        else if (!frame.Events.IsEmpty)
+        else if (!content.Events.IsEmpty)
             _withEvents++;
     }
 
     /// <summary>Records the time, divided equally among the frames.</summary>
     public readonly void Measure(ServiceMeasures measures, TimeSpan turn)
     {
-        var each = turn / Count;
+        var each = turn / Credit.Frames;
         measures.SendEvents.Observe(each, _withEvents);
         measures.SendEachEvent.Observe(each * _withEvents / Math.Max(_events, 1), _withEvents);
         measures.SendProgress.Observe(each, _progress);
-        measures.SendControl.Observe(each, Count - _withEvents - _progress);
+        measures.SendControl.Observe(each, Credit.Frames - _withEvents - _progress);
     }
 }
