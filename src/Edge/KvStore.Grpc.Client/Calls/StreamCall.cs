@@ -58,32 +58,12 @@ public sealed class StreamCall : IDisposable
     }
 
     /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
+    public ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
         if (_ended)
-            return false;
-        try
-        {
-            if (_reading is null)
-            {
-                _current?.Dispose();
-                _current = null;
-                _reading = _call.ResponseStream.MoveNext(CancellationToken.None);
-            }
-
-            // The call's own token ends the read anyway, without a further task for each message.
-            _ended = !await _reading.WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
-            _reading = null;
-            _current = _ended ? null : _call.ResponseStream.Current;
-            return !_ended;
-        }
-        catch (RpcException failure)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            _ended = true;
-            throw CallErrors.Translate(failure, _deadline);
-        }
+            return new(false);
+        _reading ??= BeginRead();
+        return _reading.IsCompletedSuccessfully ? new(EndRead(_reading.Result)) : WaitForReadAsync(_reading, cancellationToken);
     }
 
     public void Dispose()
@@ -102,5 +82,41 @@ public sealed class StreamCall : IDisposable
         await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (writing.IsCompletedSuccessfully)
             await CompleteAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private Task<bool> BeginRead()
+    {
+        _current?.Dispose();
+        _current = null;
+        try
+        {
+            return _call.ResponseStream.MoveNext(CancellationToken.None);
+        }
+        catch (ObjectDisposedException disposed)
+        {
+            return Task.FromException<bool>(disposed);
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<bool> WaitForReadAsync(Task<bool> reading, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The call's own token ends the read anyway, without a further task for each message.
+            return EndRead(await reading.WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken).ConfigureAwait(false));
+        }
+        catch (RpcException failure)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            _ended = true;
+            throw CallErrors.Translate(failure, _deadline);
+        }
+    }
+
+    private bool EndRead(bool hasMessage)
+    {
+        (_ended, _reading, _current) = (!hasMessage, null, hasMessage ? _call.ResponseStream.Current : null);
+        return hasMessage;
     }
 }
