@@ -76,14 +76,18 @@ public sealed class WatchServiceTests : IAsyncLifetime
 
         var random = new Prng(1);
         int[] sizes = [0, 300, 4_000, 16_300, 32_700, 70_000];
-        var values = Enumerable.Range(0, 60).Select(i => new string((char)('a' + (i % 26)), sizes[random.Below(sizes.Length)] + random.Below(100))).ToList();
-        foreach (var value in values)
-            await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", value));
-
+        var values = Enumerable.Range(0, 60).Select(i => new string((char)('a' + (i % 26)), sizes[i % sizes.Length] + random.Below(100))).ToList();
         var seen = new int[Watchers];
-        while (seen.Sum() < Watchers * values.Count)
+        for (var written = 1; written <= values.Count; written++)
         {
-            var response = await NextAsync(watch);
+            await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", values[written - 1]));
+            // The first values arrive live. The last ten use up the stream's credit, and come from the history.
+            while ((written <= values.Count - 10 || written == values.Count) && seen.Sum() < Watchers * written)
+                Compare(await NextAsync(watch));
+        }
+
+        void Compare(WatchResponse response)
+        {
             foreach (var change in response.Events)
             {
                 var at = seen[response.WatchId]++;

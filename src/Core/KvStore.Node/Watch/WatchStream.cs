@@ -108,7 +108,8 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
     /// <summary>Counts bytes of the frames just written as past events, until they are sent.</summary>
     public void HoldPast(long bytes)
     {
-        AskForCredit();
+        if (bytes > 0)
+            AskForCredit();
         PastBytes += bytes;
     }
 

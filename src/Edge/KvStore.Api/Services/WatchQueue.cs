@@ -5,7 +5,7 @@ namespace KvStore.Api;
 
 /// <summary>
 /// The frames of one watch stream, written by the Watch lane and read by the connection's writer. Each side has its own list, and the lists
-/// are swapped. So both sides take the lock once per message of the lane, not once per frame. The lane's credit bounds the number of
+/// are swapped. So frames pass under one lock for each message of the lane, not one for each frame. The lane's credit bounds the number of
 /// events. The reader of requests waits while the queue is long, which bounds the other frames.
 /// </summary>
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
