@@ -6,12 +6,15 @@ namespace KvStore.Ctl;
 
 internal static class Program
 {
+    /// <summary>With .NET's default, a value of a megabyte takes a thousand system calls.</summary>
+    private const int OutputBufferBytes = 32 * 1024;
+
     public static async Task<int> Main(string[] arguments)
     {
         ProcessSignals.IgnoreHarmless();
         using var interruption = new Interruption();
         // With Latin1, one char is one byte (GoText). Byte-order mark detection is off, because a value may begin with such bytes.
-        var output = new StreamWriter(Open(OutputDescriptor.Output, interruption), Encoding.Latin1);
+        var output = new StreamWriter(Open(OutputDescriptor.Output, interruption), Encoding.Latin1, OutputBufferBytes);
         var errors = new StreamWriter(Open(OutputDescriptor.Errors, interruption), Encoding.Latin1);
         using var input = new StreamReader(
             OperatingSystem.IsLinux() ? InputDescriptor.Open(interruption.Stopping) : Console.OpenStandardInput(), Encoding.Latin1, detectEncodingFromByteOrderMarks: false);
@@ -155,6 +158,7 @@ internal static class Program
         try
         {
             Usage.Write(CommandTree.Root, command, output);
+            output.Flush();
         }
         catch (IOException)
         {
