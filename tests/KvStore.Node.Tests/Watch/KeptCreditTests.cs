@@ -6,7 +6,7 @@ namespace KvStore.Node.Tests;
 public sealed class KeptCreditTests
 {
     [Fact]
-    public void Credit_AfterAQuestion_IsPostedOnce_AndThenKeptAgain()
+    public void Credit_AfterTheLaneAsked_IsPostedOnce_AndThenKeptAgain()
     {
         var credit = default(KeptCredit);
         (credit.TryKeep(new(1, 10)), credit.TryKeep(new(2, 20))).Should().Be((true, true));
@@ -17,7 +17,7 @@ public sealed class KeptCreditTests
     }
 
     [Fact]
-    public void ClientThatKeepsUp_PostsCreditOnceForAllOfIt_AndNeverLags()
+    public void ClientThatKeepsUp_NeedsFewCreditMessages_AndNeverLags()
     {
         var fixture = new WatchFixture(new WatchLaneOptions { Prng = new Prng(1), StreamFramesMax = 10 });
         var stream = fixture.OpenStream();

@@ -53,7 +53,7 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
     private bool IsWithinLimits => _framesInFlight < options.StreamFramesMax && BytesInFlight < options.StreamBytesMax;
 
     /// <summary>
-    /// True if events may be sent. The last frame may exceed the limit by its own length. Otherwise the stream has ended, or a Credit
+    /// True if events may be sent; the last frame may exceed the limit by its own length. If false, the stream has ended, or a Credit
     /// message follows when its client reads.
     /// </summary>
     public bool TryGetCredit()
@@ -108,6 +108,7 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
     /// <summary>Counts bytes of the frames just written as past events, until they are sent.</summary>
     public void HoldPast(long bytes)
     {
+        // Kept credit is of earlier frames and must not free these bytes. Theirs must come at once, because other streams may wait for it.
         if (bytes > 0)
             AskForCredit();
         PastBytes += bytes;

@@ -33,8 +33,8 @@ internal sealed class ReadAheadStream(Stream body) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Replaces the body of the answer.</summary>
-    public static HttpResponseMessage Into(HttpResponseMessage response)
+    /// <summary>Returns the same answer, whose body is now read ahead.</summary>
+    public static HttpResponseMessage WrapBodyOf(HttpResponseMessage response)
     {
         var content = new StreamContent(new ReadAheadStream(response.Content.ReadAsStream()));
         foreach (var (name, values) in response.Content.Headers.NonValidated)

@@ -16,7 +16,7 @@ internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
             request.RequestUri = new Uri(endpoint.Name.Address, path);
             try
             {
-                return ReadAheadStream.Into(await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false));
+                return ReadAheadStream.WrapBodyOf(await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false));
             }
             catch (HttpRequestException failure) when (TransportErrors.NeverSent(failure))
             {
