@@ -34,7 +34,7 @@ public sealed class PortabilityTests
     [Fact]
     public void Package_ContainsEveryAssemblyThatTheClientDoesNotBring()
     {
-        var project = XDocument.Load(Path.Combine(Checkout.Root, "src/Apps/KvStore.TestServer/KvStore.TestServer.csproj"));
+        var project = XDocument.Load(Path.Combine(Checkout.Root, "src/Client/KvStore.TestServer/KvStore.TestServer.csproj"));
         var packed = project.Descendants("MemberAssembly").Single().Attribute("Include")!.Value.Split(';').Append("TestServer");
         packed.Select(name => "KvStore." + name).Should().BeEquivalentTo(MemberAssemblies());
     }
