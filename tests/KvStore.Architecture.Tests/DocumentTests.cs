@@ -6,7 +6,7 @@ namespace KvStore.Architecture.Tests;
 public sealed partial class DocumentTests
 {
     /// <summary>Written by a run of their own (./build.sh bench) or by the tests that compare with etcd; a fresh checkout may lack them.</summary>
-    private static readonly string[] _generated = ["docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/testing/contract.md"];
+    private static readonly string[] _generated = ["docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/internals/testing/contract.md"];
 
     [Fact]
     public void RelativeLinks_LeadToFiles()
@@ -38,7 +38,7 @@ public sealed partial class DocumentTests
     [Fact]
     public void EveryDecision_IsInTheListOfDecisions()
     {
-        var folder = Path.Combine(Checkout.Root, "docs/adr");
+        var folder = Path.Combine(Checkout.Root, "docs/internals/adr");
         var listed = Links(File.ReadAllText(Path.Combine(folder, "README.md")));
         var written = Directory.EnumerateFiles(folder, "0*.md").Select(file => Path.GetFileName(file));
         listed.Order(StringComparer.Ordinal).Should().Equal(written.Order(StringComparer.Ordinal));

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>One word, one meaning (docs/STYLE.md, 7): a search for a type's name finds one type.</summary>
+/// <summary>One word, one meaning (docs/internals/STYLE.md, 7): a search for a type's name finds one type.</summary>
 public sealed partial class NameTests
 {
     [Fact]

@@ -1,6 +1,6 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>A file is one thing: think at 400 lines, explain at 600 (docs/STYLE.md). None needed explaining so far.</summary>
+/// <summary>A file is one thing: think at 400 lines, explain at 600 (docs/internals/STYLE.md). None needed explaining so far.</summary>
 public sealed class SizeTests
 {
     private const int LinesMax = 600;

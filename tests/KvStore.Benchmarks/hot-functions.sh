@@ -2,7 +2,7 @@
 # Rewrites src/Apps/KvStore.Server/hot-functions.txt, the functions that the native compiler places next to each other (ADR 0027).
 # Names that no longer exist are ignored, so an old list only loses its effect. Run this after an update of .NET or Grpc.AspNetCore.
 #
-#   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/PERFORMANCE.md). Uses six ports from PORT on. Needs perf and ss.
+#   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/internals/PERFORMANCE.md). Uses six ports from PORT on. Needs perf and ss.
 set -euo pipefail
 unset "${!ETCD_@}" "${!ETCDCTL_@}"
 

@@ -7,7 +7,7 @@ using KvStore.RocksDb;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// Figures of the index at a million keys, for docs/PERFORMANCE.md. Not a test: it asserts nothing and runs only when asked,
+/// Figures of the index at a million keys, for docs/internals/PERFORMANCE.md. Not a test: it asserts nothing and runs only when asked,
 /// <c>KVSTORE_FIGURES=1 tests/KvStore.Mvcc.Tests/bin/Release/net10.0/KvStore.Mvcc.Tests -class '*MvccFigures' -showLiveOutput</c>.
 /// </summary>
 public sealed class MvccFigures(ITestOutputHelper output)

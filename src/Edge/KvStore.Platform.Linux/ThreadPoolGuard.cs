@@ -6,7 +6,7 @@ namespace KvStore.Platform.Linux;
 /// Adds threads to the thread pool while all of its threads are busy for long. A read from disk blocks a thread, and a range of hundreds of
 /// megabytes computes for a second. The pool has one thread per core. So on two cores, two such calls would delay all other calls, the
 /// peers and the ticks, until the runtime adds a thread, which takes half a second. More threads at all times would cost a busy member a
-/// tenth of its range throughput (docs/PERFORMANCE.md).
+/// tenth of its range throughput (docs/internals/PERFORMANCE.md).
 /// </summary>
 public sealed class ThreadPoolGuard : IDisposable
 {

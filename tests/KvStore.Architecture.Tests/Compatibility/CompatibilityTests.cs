@@ -2,7 +2,7 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// docs/COMPATIBILITY.md and docs/testing/contract.md say what the code and the tests say. KVSTORE_REWRITE=1 writes them anew; otherwise they
+/// docs/COMPATIBILITY.md and docs/internals/testing/contract.md say what the code and the tests say. KVSTORE_REWRITE=1 writes them anew; otherwise they
 /// must be what they would be.
 /// </summary>
 public sealed class CompatibilityTests
@@ -11,7 +11,7 @@ public sealed class CompatibilityTests
     public void CompatibilityPage_SaysWhatTheCodeDoes() => Compare("docs/COMPATIBILITY.md", DifferencesPage.Write(Kinds.All()));
 
     [Fact]
-    public void ContractPage_SaysWhatTheTestsShow() => Compare("docs/testing/contract.md", ContractPage.Write(Kinds.All()));
+    public void ContractPage_SaysWhatTheTestsShow() => Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
 
     [Fact]
     public void EveryCitedTest_Exists()

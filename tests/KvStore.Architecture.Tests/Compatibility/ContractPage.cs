@@ -2,14 +2,14 @@ using System.Globalization;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/testing/contract.md: every row of etcd's contract, with the tests that show it.</summary>
+/// <summary>docs/internals/testing/contract.md: every row of etcd's contract, with the tests that show it.</summary>
 internal static class ContractPage
 {
     public static string Write(IReadOnlyList<Kind> kinds)
     {
         var page = new MarkdownPage();
         page.Heading("# The contract with etcd's users, row by row");
-        page.Line("Everything that users of etcd 3.7 can rely on, with the tests that show it. [COMPATIBILITY](../COMPATIBILITY.md) says what differs.");
+        page.Line("Everything that users of etcd 3.7 can rely on, with the tests that show it. [COMPATIBILITY](../../COMPATIBILITY.md) says what differs.");
         page.Line("");
         page.Table(["Kind", "Rows", "Tested", "By design", "Missing"], [.. kinds.Select(kind => Counts(kind.Title, kind.Rows)), Counts("All", [.. kinds.SelectMany(kind => kind.Rows)])]);
         page.Line("");

@@ -10,7 +10,7 @@ internal static class DifferencesPage
         var page = new MarkdownPage();
         page.Heading("# Compatibility with etcd");
         page.Line("KvStore behaves as etcd 3.7. Clients, flags, errors, metrics, JSON paths, snapshots and the command line work as with etcd, except for what this page lists.");
-        page.Line("[The contract](testing/contract.md) names the test for each of them.");
+        page.Line("[The contract](internals/testing/contract.md) names the test for each of them.");
         AppendMissing(page, kinds);
         AppendDifferences(page);
         AppendFlags(page);
@@ -34,7 +34,7 @@ internal static class DifferencesPage
         page.Heading("### Rare cases");
         AppendRows(page, RowTable.Read("rare-differences.txt"));
         page.Line("");
-        page.Line("Tests that [compare KvStore with etcd](testing/differential.md) allow these differences by their numbers.");
+        page.Line("Tests that [compare KvStore with etcd](internals/testing/differential.md) allow these differences by their numbers.");
     }
 
     private static void AppendRows(MarkdownPage page, RowTable differences) =>

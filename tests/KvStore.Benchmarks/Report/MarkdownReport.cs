@@ -38,7 +38,7 @@ internal static class MarkdownReport
             text.AppendLine(CultureInfo.InvariantCulture, $"A store of fifty gigabytes with two of memory: `./build.sh bench large` writes {LargePage()}.").AppendLine();
 
         // Why a row is as it is, is written by hand.
-        var notes = Path.Combine(Checkout.Root, options.IsLarge ? "docs/benchmark-large-notes.md" : "docs/benchmark-notes.md");
+        var notes = Path.Combine(Checkout.Root, options.IsLarge ? "docs/internals/benchmark-large-notes.md" : "docs/internals/benchmark-notes.md");
         if (File.Exists(notes))
             text.Append(await File.ReadAllTextAsync(notes).ConfigureAwait(false));
         await File.WriteAllTextAsync(options.OutputPath, text.ToString()).ConfigureAwait(false);

@@ -7,7 +7,7 @@ namespace KvStore.Interop.Tests;
 /// <summary>
 /// Brings two answers to the same form. Clears server-specific values: cluster and member ids, the raft term, and the remaining seconds of a lease.
 /// Orders keys that are equal under the requested sort, because etcd returns them in any order. Differences between etcd 3.5 and 3.7 by design are
-/// the numbered ones below; docs/testing/differential.md lists them.
+/// the numbered ones below; docs/internals/testing/differential.md lists them.
 /// </summary>
 internal static class AnswerComparison
 {

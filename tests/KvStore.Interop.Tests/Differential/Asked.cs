@@ -3,7 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The environment variables that configure the runs with random requests (docs/testing/differential.md).</summary>
+/// <summary>The environment variables that configure the runs with random requests (docs/internals/testing/differential.md).</summary>
 internal static class Asked
 {
     public static ulong Seed => (ulong)Number("KVSTORE_SEED", 1);

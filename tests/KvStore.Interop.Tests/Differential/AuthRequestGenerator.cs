@@ -7,7 +7,7 @@ namespace KvStore.Interop.Tests;
 
 /// <summary>
 /// Changes of a few users and roles, log-ins, and in between the requests of <see cref="RequestGenerator"/>, each in the name of a
-/// caller. Left out is what by design has another answer (docs/testing/differential.md): the numbers stand where.
+/// caller. Left out is what by design has another answer (docs/internals/testing/differential.md): the numbers stand where.
 /// </summary>
 internal sealed class AuthRequestGenerator(ulong seed)
 {

@@ -5,7 +5,7 @@ namespace KvStore.Interop.Tests;
 
 /// <summary>
 /// Compares two refusals, written as "code: text" (empty: answered). They must be the same but for the differences by design,
-/// which are numbered as in docs/testing/differential.md and hold only where the request itself has the cause.
+/// which are numbered as in docs/internals/testing/differential.md and hold only where the request itself has the cause.
 /// </summary>
 internal static class RefusalComparison
 {

@@ -6,7 +6,7 @@ namespace KvStore.Interop.Tests;
 
 /// <summary>
 /// Asks both servers the same in the same caller's name, as messages or as JSON, compares what they say, and counts: requests by
-/// service, differences by design by their number (docs/testing/differential.md).
+/// service, differences by design by their number (docs/internals/testing/differential.md).
 /// </summary>
 internal sealed class ServicesComparison(Prng random, Membership members)
 {

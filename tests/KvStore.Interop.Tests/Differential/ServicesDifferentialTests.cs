@@ -12,7 +12,7 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
     private const int LogInEvery = 50;
     private const int ExpireEvery = 600;
 
-    /// <summary>All of the services KV, Lease, Cluster, Maintenance and Auth but those of docs/testing/differential.md, "Not compared".</summary>
+    /// <summary>All of the services KV, Lease, Cluster, Maintenance and Auth but those of docs/internals/testing/differential.md, "Not compared".</summary>
     private const int RpcsCompared = 38;
 
     [Fact]

@@ -64,7 +64,7 @@ public sealed class GatewayComparisonTests
         return differences;
     }
 
-    /// <summary>docs/testing/differential.md: 3, unknown sorts are refused since 3.6.</summary>
+    /// <summary>docs/internals/testing/differential.md: 3, unknown sorts are refused since 3.6.</summary>
     private static bool IsByDesign(GatewayRequest request, string want, string got) =>
         request.Path == "/v3/kv/range" && want.StartsWith("200", StringComparison.Ordinal) && got.Contains("etcdserver: invalid sort option", StringComparison.Ordinal);
 

@@ -4,7 +4,7 @@ using Bcrypt = BCrypt.Net.BCrypt;
 
 namespace KvStore.Api;
 
-/// <summary>Hashes passwords with bcrypt, using BCrypt.Net-Next (docs/adr/0010). As in etcd, the hashes begin with <c>$2a$</c>.</summary>
+/// <summary>Hashes passwords with bcrypt, using BCrypt.Net-Next (docs/internals/adr/0010). As in etcd, the hashes begin with <c>$2a$</c>.</summary>
 public sealed partial class BcryptPasswords : IPasswordHashes
 {
     private BcryptPasswords()
