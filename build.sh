@@ -179,7 +179,7 @@ ahead_of_time() {
   # The native compiler keeps most of what it allocates, so collecting often gains nothing.
   local young_bytes=0x20000000
   need_linker
-  sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; find "src/Apps/$1" -maxdepth 1 -name hot-functions.txt -exec cat {} +; command -v clang gcc; } | sha256sum)
+  sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)
   if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
   for way in Native ReadyToRun; do
     rm -rf "$3" "$3.made"

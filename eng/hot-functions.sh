@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Rewrites src/Apps/KvStore.Server/hot-functions.txt, the functions that the native compiler places next to each other (ADR 0027).
+# Rewrites eng/hot-functions.txt, the functions that the native compiler places next to each other (ADR 0027).
 # Names that no longer exist are ignored, so an old list only loses its effect. Run this after an update of .NET or Grpc.AspNetCore.
 #
 #   hot-functions.sh DIR [PORT]   DIR has kvctl, and kvstore with its symbols (docs/internals/PERFORMANCE.md). Uses six ports from PORT on. Needs perf and ss.
@@ -9,7 +9,7 @@ unset "${!ETCD_@}" "${!ETCDCTL_@}"
 readonly PROGRAMS=${1:?the directory with kvstore and kvctl is missing} PORT=${2:-24610}
 # A function with fewer samples was hit by chance.
 readonly SAMPLES_MIN=3
-LIST=$(dirname "$0")/../../src/Apps/KvStore.Server/hot-functions.txt
+LIST=$(dirname "$0")/hot-functions.txt
 WORK=$(mktemp -d)
 readonly LIST WORK
 members=()
