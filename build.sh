@@ -9,7 +9,7 @@ readonly SYMBOLS=${SYMBOLS:-false}
 readonly CTL=".cache/kvctl/kvctl"
 readonly QUICK="$CACHE/programs/bin"
 readonly SERVER="$QUICK/KvStore.Server/release/kvstore"
-readonly SIMULATOR="tests/KvStore.Simulator/bin/$CONFIGURATION/net10.0/kvstore-simulator"
+readonly SIMULATOR="tests/KvStore.Simulation/bin/$CONFIGURATION/net10.0/KvStore.Simulation"
 readonly TESTS="tests/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
 readonly BENCHMARKS="tests/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
 
@@ -303,7 +303,7 @@ run_tests() {
   exec "$TESTS" "${options[@]}" tests < <( (both_fast) >&2 || echo "a program could not be compiled")
 }
 
-simulate() { build; exec "$SIMULATOR" "$@"; }
+simulate() { build tests/KvStore.Simulation; exec "$SIMULATOR" "$@"; }
 
 # $1 = as in build
 fresh_server() {

@@ -3,12 +3,12 @@ using KvStore.Simulation;
 
 // Exit codes: 0 all well, 1 a seed failed or many did too little, 2 usage, 3 the one seed asked for gave two different transcripts.
 const string Usage = """
-    kvstore-simulator --seed N [--lines]   one seed, twice; with --lines its transcript
-    kvstore-simulator --seeds A..B         many seeds: the ones that fail, and a summary of what was reached; a hundred and more
-                                           fail too when they did less than they should
-    kvstore-simulator --seeds A..B --twice each of them twice: it must give the same transcript
-    kvstore-simulator --swarm SECONDS      seeds from a random start for so long
-    kvstore-simulator --elections TIMES    loses the leader of three and of five members so often, by the delay between them
+    ./build.sh simulate --seed N [--lines]   one seed, twice; with --lines its transcript
+    ./build.sh simulate --seeds A..B         many seeds: the ones that fail, and a summary of what was reached; a hundred and more
+                                             fail too when they did less than they should
+    ./build.sh simulate --seeds A..B --twice each of them twice: it must give the same transcript
+    ./build.sh simulate --swarm SECONDS      seeds from a random start for so long
+    ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     """;
 Func<ulong, TextWriter?, RunResult> run = NodeRun.Run;

@@ -1,6 +1,6 @@
 using KvStore.Testing;
 
-namespace KvStore.Operations.Tests;
+namespace KvStore.Server.Tests;
 
 /// <summary>The blocks of the guide that need no ssh, systemd, cron or apt.</summary>
 public sealed class OneMachineTests : IDisposable

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using KvStore.Testing;
 
-namespace KvStore.Operations.Tests;
+namespace KvStore.Server.Tests;
 
 /// <summary>
 /// The administrator's folder and one member over TLS, both on this machine. Only the guide's settings.sh is adapted: one member, loopback,

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using KvStore.Testing;
 
-namespace KvStore.Operations.Tests;
+namespace KvStore.Server.Tests;
 
 /// <summary>Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
 public sealed partial class PastedBlockTests

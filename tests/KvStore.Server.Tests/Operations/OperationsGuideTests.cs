@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using KvStore.Testing;
 
-namespace KvStore.Operations.Tests;
+namespace KvStore.Server.Tests;
 
 /// <summary>Every command block of the guide has a test.</summary>
 public sealed partial class OperationsGuideTests
