@@ -2,7 +2,7 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>How long clients wait for the next leader. <c>kvstore-simulator --elections TIMES</c> shows the figures by delay.</summary>
+/// <summary>How long clients wait for the next leader. <c>./build.sh simulate --elections TIMES</c> shows the figures by delay.</summary>
 public sealed class ElectionRunTests
 {
     private static readonly TimeSpan Far = TimeSpan.FromMilliseconds(50);

@@ -3,7 +3,7 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Whole members in the simulated world. A failing seed is reproduced by <c>kvstore-simulator --seed N --lines</c>; a found
+/// Whole members in the simulated world. A failing seed is reproduced by <c>./build.sh simulate --seed N --lines</c>; a found
 /// defect leaves its seed here.
 /// </summary>
 public sealed class NodeRunTests

@@ -4,7 +4,7 @@ namespace KvStore.Wal.Tests;
 
 /// <summary>
 /// Clusters of consensus, log and disk in the simulated world (D4, D7, D9, R-rows of consensus). A failing seed is reproduced by
-/// <c>kvstore-simulator --seed N --lines</c>.
+/// <c>./build.sh simulate --raft --seed N --lines</c>.
 /// </summary>
 public sealed class ReplicaRunTests
 {
