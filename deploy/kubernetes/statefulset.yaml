@@ -1,4 +1,4 @@
-# Three members with TLS. docs/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
+# Three members with TLS. docs/operations/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

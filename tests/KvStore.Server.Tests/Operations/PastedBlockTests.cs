@@ -6,7 +6,7 @@ namespace KvStore.Server.Tests;
 /// <summary>Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
 public sealed partial class PastedBlockTests
 {
-    private const string Kubernetes = "docs/KUBERNETES.md";
+    private const string Kubernetes = "docs/operations/KUBERNETES.md";
 
     /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
     private const string StandIns = """
