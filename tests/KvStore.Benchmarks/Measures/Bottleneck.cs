@@ -2,7 +2,7 @@ namespace KvStore.Benchmarks;
 
 /// <summary>The reason why a row misses its target. The notes under the tables give a profile and the fixes that were tried.</summary>
 /// <param name="What">In a few words.</param>
-/// <param name="Heading">Of the note, in <c>docs/internals/benchmark-notes.md</c>.</param>
+/// <param name="Heading">Of the note, at the end of <c>docs/BENCHMARKS.md</c>.</param>
 internal sealed record Bottleneck(string What, string Heading)
 {
     public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel", "Puts and transactions by many clients");

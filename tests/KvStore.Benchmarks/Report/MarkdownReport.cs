@@ -37,11 +37,17 @@ internal static class MarkdownReport
         if (!options.IsLarge)
             text.AppendLine(CultureInfo.InvariantCulture, $"A store of fifty gigabytes with two of memory: `./build.sh bench large` writes {LargePage()}.").AppendLine();
 
-        // Why a row is as it is, is written by hand.
-        var notes = Path.Combine(Checkout.Root, options.IsLarge ? "docs/internals/benchmark-large-notes.md" : "docs/internals/benchmark-notes.md");
-        if (File.Exists(notes))
-            text.Append(await File.ReadAllTextAsync(notes).ConfigureAwait(false));
+        text.Append(await NotesAsync(options.IsLarge ? "docs/BENCHMARKS-LARGE.md" : "docs/BENCHMARKS.md").ConfigureAwait(false));
         await File.WriteAllTextAsync(options.OutputPath, text.ToString()).ConfigureAwait(false);
+    }
+
+    /// <summary>The end of the committed page, which explains the rows.</summary>
+    private static async Task<string> NotesAsync(string page)
+    {
+        const string Mark = "<!-- The rest of this page is written by hand.";
+        var path = Path.Combine(Checkout.Root, page);
+        var text = File.Exists(path) ? await File.ReadAllTextAsync(path).ConfigureAwait(false) : "";
+        return text.IndexOf(Mark, StringComparison.Ordinal) is >= 0 and var start ? text[start..] : "";
     }
 
     // A link once there is something behind it.
