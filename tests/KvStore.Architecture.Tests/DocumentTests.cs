@@ -2,11 +2,41 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Checks that the documents refer only to things that exist.</summary>
+/// <summary>Checks that the documents are short, and refer only to things that exist.</summary>
 public sealed partial class DocumentTests
 {
+    private const int WordsMax = 1500;
+
+    /// <summary>Pages and folders that are read by looking something up.</summary>
+    private static readonly string[] _references =
+    [
+        "docs/BENCHMARKS.md", "docs/CLIENT.md", "docs/COMPATIBILITY.md", "docs/KVCTL.md", "docs/OPERATIONS.md",
+        "docs/internals/ARCHITECTURE.md", "docs/internals/testing/",
+    ];
+
     /// <summary>Written by a run of their own (./build.sh bench) or by the tests that compare with etcd; a fresh checkout may lack them.</summary>
     private static readonly string[] _generated = ["docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/internals/testing/contract.md"];
+
+    /// <summary>Counts as <c>wc -w</c> does. Split a page that grows too long by its readers' tasks.</summary>
+    [Fact]
+    public void Pages_AreShort()
+    {
+        var tooLong = from document in Documents()
+                      let page = Path.GetRelativePath(Checkout.Root, document)
+                      let words = File.ReadAllText(document).Split([' ', '\t', '\n'], StringSplitOptions.RemoveEmptyEntries).Length
+                      where words > WordsMax && !_references.Any(reference => page.StartsWith(reference, StringComparison.Ordinal))
+                      select $"{page}: {words} words";
+        tooLong.Should().BeEmpty();
+    }
+
+    [Fact]
+    public void EveryPage_IsLinkedFromAnother()
+    {
+        var linked = from document in Documents()
+                     from link in Links(File.ReadAllText(document))
+                     select Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link));
+        Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories).Except(linked).Should().BeEmpty();
+    }
 
     [Fact]
     public void RelativeLinks_LeadToFiles()
@@ -51,7 +81,7 @@ public sealed partial class DocumentTests
     private static IEnumerable<string> Documents() =>
         new[] { "docs", "src", "deploy" }.Select(folder => Path.Combine(Checkout.Root, folder)).Where(Directory.Exists)
             .SelectMany(static folder => Directory.EnumerateFiles(folder, "*.md", SearchOption.AllDirectories))
-            .Append(Path.Combine(Checkout.Root, "README.md"));
+            .Concat(Directory.EnumerateFiles(Checkout.Root, "*.md"));
 
     private static IEnumerable<string> Links(string text) =>
         LinkPattern().Matches(text).Select(static match => match.Groups[1].Value.Split('#')[0])

@@ -2,10 +2,12 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Testing;
 
-/// <summary>docs/OPERATIONS.md as tests need it: its named command blocks. The name stands behind the language: <c>```sh backup</c>.</summary>
+/// <summary>The named command blocks of the operator's guide. The name stands behind the language: <c>```sh backup</c>.</summary>
 public static partial class OperationsGuide
 {
-    public static string Text { get; } = File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md"));
+    private static readonly string[] _pages = ["docs/OPERATIONS.md", "docs/operations/UPGRADE.md"];
+
+    public static string Text { get; } = string.Concat(_pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, page))));
 
     /// <summary>Name to commands. A fence without a name has the empty one, which OperationsGuideTests refuses.</summary>
     public static ILookup<string, string> Blocks { get; } =
