@@ -65,6 +65,5 @@ public sealed class PeerCallTests
         var (member, trip) = await measured.Task.WaitAsync(Patience);
         member.Should().Be(b.Id);
         trip.Should().BeGreaterThan(TimeSpan.Zero);
-        a.Network.Counters.Single().RoundTrip.Should().NotBe(TimeSpan.Zero);
     }
 }

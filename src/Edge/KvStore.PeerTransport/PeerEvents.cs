@@ -38,7 +38,6 @@ public sealed class PeerCounters(MemberId member)
     private long _framesDropped;
     private long _sendFailures;
     private long _receiveFailures;
-    private long _roundTripTicks;
 
     public MemberId Member { get; } = member;
 
@@ -53,9 +52,6 @@ public sealed class PeerCounters(MemberId member)
 
     public long ReceiveFailures => Interlocked.Read(ref _receiveFailures);
 
-    /// <summary>The last measured round trip; zero before the first one.</summary>
-    public TimeSpan RoundTrip => TimeSpan.FromTicks(Interlocked.Read(ref _roundTripTicks));
-
     internal void OnSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
@@ -65,6 +61,4 @@ public sealed class PeerCounters(MemberId member)
     internal void OnSendFailure() => Interlocked.Increment(ref _sendFailures);
 
     internal void OnReceiveFailure() => Interlocked.Increment(ref _receiveFailures);
-
-    internal void OnRoundTrip(TimeSpan roundTrip) => Interlocked.Exchange(ref _roundTripTicks, roundTrip.Ticks);
 }

@@ -294,7 +294,6 @@ internal sealed class PeerLink : IAsyncDisposable
         }
 
         var roundTrip = Options.Time.GetElapsedTime(begun);
-        Counters.OnRoundTrip(roundTrip);
         Events.OnRoundTrip?.Invoke(Member, roundTrip);
     }
 }

@@ -148,6 +148,7 @@ public sealed class MetricsTests
                 && Sum(page, "etcd_network_peer_sent_failures_total{To=") > 0);
             await members[1].KillAsync();
             await UntilAsync(http, members[0], page => page["etcd_server_has_leader"] == 0);
+            await UntilAsync(http, members[0], page => Sum(page, "kvstore_peer_dropped_messages_total{To=") > 0);
             var put = ActAsync(http, members[0], "/v3/kv/put", """{"key":"YQ=="}""");
             await UntilAsync(http, members[0], page => page["etcd_server_proposals_pending"] == 1);
             using var unwell = await http.GetAsync(new Uri($"http://{members[0].Endpoint}/health"));

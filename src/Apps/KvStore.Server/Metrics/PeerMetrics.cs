@@ -58,6 +58,7 @@ internal sealed class PeerMetrics
             ("etcd_network_peer_received_bytes_total", "From", peer => peer.BytesReceived),
             ("etcd_network_peer_sent_failures_total", "To", peer => peer.SendFailures),
             ("etcd_network_peer_received_failures_total", "From", peer => peer.ReceiveFailures),
+            ("kvstore_peer_dropped_messages_total", "To", peer => peer.FramesDropped),
         ];
         foreach (var (name, label, value) in families)
         {

@@ -148,6 +148,7 @@ public static class MetricTable
 
         new("kvstore_prefix_keys", Gauge, "Keys of the 20 prefixes with the most keys. Only with --metrics-prefix-depth."),
         new("kvstore_prefix_bytes", Gauge, "Bytes of the keys and latest values of the 20 largest prefixes. Only with --metrics-prefix-depth."),
+        new("kvstore_peer_dropped_messages_total", Counter, "Messages to a member that were dropped: full queue, or no connection."),
         new("kvstore_build_info", Gauge, "Always 1; the label is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires."),
         new("kvstore_limit_max", Gauge, "Keys, bytes, writes per second or bytes per second that the limit of a prefix allows."),
