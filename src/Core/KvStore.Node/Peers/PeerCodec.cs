@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Raft;
 
@@ -233,19 +232,4 @@ internal enum PeerFrameKind : byte
 
     /// <summary>"You were removed from the cluster": the answer to a removed member that does not know this yet (C1).</summary>
     Removed = 3,
-}
-
-/// <summary>Encodes messages and passes them to the network. Several lanes use it, so it has no mutable state.</summary>
-internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
-{
-    private readonly PeerCodec _codec = codec;
-    private readonly IPeerNetwork _network = network;
-
-    /// <summary>False if the queue to the member is full or the member is unknown. The message is then lost.</summary>
-    public bool Send(in RaftMessage message) =>
-        _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, _codec.Encode(message));
-
-    public bool Send(MemberId to, SnapshotPart part) => _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
-
-    public void SendRemoved(MemberId to) => _network.TrySend(to, PeerChannel.Control, _codec.EncodeRemoved(to));
 }
