@@ -129,10 +129,19 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         var call = GrpcCall.Of(context);
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
             return context.Refuse(EtcdErrors.TooManyRequests);
-        var reply = await limits.ProposeAsync(call, kind, request).ConfigureAwait(false);
-        if (kind == CommandKind.Txn && reply.Error is null)
-            call.FailedBranches = TxnBranches.Failed(reply.Body.Span);
-        return reply.Error is { } refused ? context.Refuse(refused) : headers.Answer(reply.Revision, reply.Body);
+        var limited = limits.LimitedPutsOf(kind, request.Span);
+        var error = limited is null ? null : await limits.CheckAsync(call, kind, request, limited).ConfigureAwait(false);
+        if (error is null)
+        {
+            var reply = await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false);
+            if (reply.Error is null)
+                return Answer(call, kind, reply);
+            error = reply.Error;
+        }
+
+        if (limited is not null)
+            await limits.DelayRefusalAsync(call, error, limited).ConfigureAwait(false);
+        return context.Refuse(error);
     }
 
     private async Task<EncodedAnswer> ReadAsync(ReadKind kind, ReadOnlyMemory<byte> request, bool isSerializable, ServerCallContext context)
@@ -174,6 +183,13 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
 
         _bodies.Return(body);
         return context.Refuse(error);
+    }
+
+    private EncodedAnswer Answer(GrpcCall call, CommandKind kind, in Reply reply)
+    {
+        if (kind == CommandKind.Txn)
+            call.FailedBranches = TxnBranches.Failed(reply.Body.Span);
+        return headers.Answer(reply.Revision, reply.Body);
     }
 
     /// <summary>Closes the view before the answer is sent, so that a slow client does not keep old data in the store.</summary>

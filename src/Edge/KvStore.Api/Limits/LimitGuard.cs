@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Proposes the writes of the KV service, and checks the rates of limited prefixes first. The state machine decides about keys and
-/// bytes. This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their answers. Any thread.
+/// Checks the rates of limited prefixes before a write is proposed. The state machine decides about keys and bytes. This class makes
+/// a loop of refused writes cheap: it keeps them out of the log, and delays their responses. Any thread.
 /// </summary>
 internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts accounts, ApiOptions options)
 {
@@ -16,32 +16,32 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     private long _pausedBytes;
 
-    /// <summary>After an error, <paramref name="request"/> may be invalid; read <see cref="GrpcCall.Request"/> instead.</summary>
-    public ValueTask<Reply> ProposeAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request)
+    /// <summary>The puts of a request, by the limits that they fall under. Null if no limit applies; nothing is allocated then.</summary>
+    public Dictionary<PrefixLimit, PutCost>? LimitedPutsOf(CommandKind kind, ReadOnlySpan<byte> request)
     {
         var limits = node.Limits;
         accounts.Follow(limits);
-        return !limits.IsEmpty && new LimitedPuts(limits, node).Of(kind, request.Span) is { } puts
-            ? ProposeLimitedAsync(call, kind, request, puts)
-            : calls.ProposeAsync(call, kind, request.Span);
+        return limits.IsEmpty ? null : new LimitedPuts(limits, node).Of(kind, request);
     }
 
-    private async ValueTask<Reply> ProposeLimitedAsync(GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, PutCost> puts)
+    /// <summary>Null if the write may be proposed. Its puts then count against the rates.</summary>
+    public async ValueTask<EtcdError?> CheckAsync(
+        GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, PutCost> puts)
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
-        var refused = identity.Error;
         // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its write.
-        if (refused is null && IsPermitted(identity.Access, kind, request.Span))
-        {
-            refused = accounts.IsAnyFull(puts) ? await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) : null;
-            refused ??= accounts.Take(puts);
-        }
-
-        var reply = refused is null ? await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false) : new Reply { Error = refused };
-        if (reply.Error is { } error)
-            await PauseAsync(call, Count(error, puts), CallBytes + (long)request.Length).ConfigureAwait(false);
-        return reply;
+        if (identity.Error is not null || !IsPermitted(identity.Access, kind, request.Span))
+            return identity.Error;
+        if (accounts.IsAnyFull(puts) && await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) is { } full)
+            return full;
+        return accounts.Take(puts);
     }
+
+    /// <summary>
+    /// Counts and delays a refusal by a limit, also one of the state machine. Afterwards only <see cref="GrpcCall.Request"/> has the request.
+    /// </summary>
+    public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
+        PauseAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
 
     private static bool IsPermitted(KeyAccess access, CommandKind kind, ReadOnlySpan<byte> request) => kind == CommandKind.Put
         ? PutFields.TryRead(request, out var put) && access.Check(put, leases: null) is null
