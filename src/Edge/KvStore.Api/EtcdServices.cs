@@ -39,7 +39,7 @@ public sealed class EtcdServices : IDisposable
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
         PeerCalls = new PeerCalls(leases, new CorruptionCheck(node, nodeCalls, peers, options), promotion, progress);
-        Table = new GrpcServiceTable();
+        Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security);
         var kv = new KvService(node, nodeCalls, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, measures, options);
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;

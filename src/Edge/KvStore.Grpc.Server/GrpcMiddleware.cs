@@ -67,7 +67,16 @@ public sealed class GrpcMiddleware
 
         if (!TryReadTimeout(headers, out var timeout, out var refusal) || !TryReadMetadata(headers, out refusal))
             return Refuse(context, StatusCodes.Status400BadRequest, refusal);
-        return RunAsync(new GrpcCall(this, context, headers, contentType!, isNested ? entry.Uncounted() : entry) { Timeout = timeout, IsNested = isNested });
+        return RunAsync(_table.NewCall(new CallStart
+        {
+            Middleware = this,
+            Http = context,
+            Headers = headers,
+            ContentType = contentType!,
+            Entry = isNested ? entry.Uncounted() : entry,
+            Timeout = timeout,
+            IsNested = isNested,
+        }));
     }
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);

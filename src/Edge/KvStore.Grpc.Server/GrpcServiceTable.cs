@@ -17,6 +17,9 @@ public sealed class GrpcServiceTable
     private readonly HashSet<string> _services = new(StringComparer.Ordinal);
     private readonly Lazy<MappedMethods> _mapped = new(LazyThreadSafetyMode.PublicationOnly);
 
+    /// <summary>Creates the object of each call. With a derived class, the services' own data needs no second object.</summary>
+    public Func<CallStart, GrpcCall> NewCall { get; init; } = static start => new GrpcCall(start);
+
     public IEnumerable<MethodCounters> Counters => _byPath.Values.Select(entry => entry.Counters);
 
     public bool HasService(string name) => _services.Contains(name);

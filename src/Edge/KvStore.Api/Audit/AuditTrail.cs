@@ -58,9 +58,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     /// <summary>Call this before a request goes to the node, if it will become an entry of the log.</summary>
     internal void OnProposing(GrpcCall call, RequestId request)
     {
-        if (call.State is not AuditedCall audited)
+        if (EtcdCall.Of(call).Audited is not { } audited)
             return;
-        (audited.User, audited.Proposal) = (call.User, request);
+        (audited.User, audited.Proposal) = (EtcdCall.Of(call).User, request);
         lock (_lock)
             _proposed[request] = audited;
     }
@@ -68,9 +68,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     /// <summary>Call this before data is sent. The end of the call would be too late, because a client can delay it for ever.</summary>
     internal void OnRead(GrpcCall call, Revision revision)
     {
-        if (call.State is not AuditedCall audited)
+        if (EtcdCall.Of(call).Audited is not { } audited)
             return;
-        call.State = null;
+        EtcdCall.Of(call).Audited = null;
         queue.Add(End(Begin(audited, call).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK));
     }
 
@@ -94,7 +94,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             return GrpcStatus.OK;
         if (!queue.TryAdmit(isLogin: method.Request == AuthenticateRequest.Parser))
             return StatusOf(KvStoreErrors.AuditLogBehind);
-        call.State = Describe(call);
+        EtcdCall.Of(call).Audited = Describe(call);
         return GrpcStatus.OK;
     }
 
@@ -109,7 +109,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     private void OnFinished(GrpcCall call, GrpcStatus status)
     {
-        if (call.State is not AuditedCall { IsApplied: false } audited)
+        if (EtcdCall.Of(call).Audited is not { IsApplied: false } audited)
             return;
         var isPending = !audited.Proposal.IsNone && !IsDefinite(status.Code);
         var line = End(Begin(audited, call).Id("pending", isPending ? audited.Proposal.Value : 0), status);
@@ -185,25 +185,4 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     private static byte[] End(AuditLine line, GrpcStatus status) => line.Text("result", status.Code.ToString()).Text("error", status.Message).End();
 
     private static GrpcStatus StatusOf(EtcdError? error) => error is null ? GrpcStatus.OK : new GrpcStatus((StatusCode)(int)error.Code, error.Text);
-
-    /// <summary>The <see cref="GrpcCall.State"/> of a call that needs a line. It has no part of the request, so it may outlive the call.</summary>
-    private sealed class AuditedCall(string method)
-    {
-        public string Method => method;
-
-        public string? User { get; set; }
-
-        public string? Certificate { get; init; }
-
-        public string? Address { get; init; }
-
-        public string? Via { get; init; }
-
-        public RequestId Proposal { get; set; }
-
-        public bool IsApplied { get; set; }
-
-        /// <summary>True if the call ended before its proposal was applied.</summary>
-        public bool IsPending { get; set; }
-    }
 }

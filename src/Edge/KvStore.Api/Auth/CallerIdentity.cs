@@ -43,7 +43,7 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
         if (TokenOf(call) is not { } token)
         {
             identity = new Identity(table, ByCertificate(call, table), Error: null);
-            call.User = identity.Caller.User;
+            EtcdCall.Of(call).User = identity.Caller.User;
             return true;
         }
 
@@ -52,7 +52,7 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
         if (security.Tokens.TryIdentify(token, table.Revision, out var caller))
         {
             identity = new Identity(table, caller, Error: null);
-            call.User = caller.User;
+            EtcdCall.Of(call).User = caller.User;
             return true;
         }
 
@@ -76,8 +76,9 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
     /// <summary>The user's name for a report, even if the call was refused before it was identified. Does not log invalid credentials.</summary>
     public string? UserOf(GrpcCall call)
     {
-        if (call.User is not null || node.Auth is not { IsEnabled: true } table)
-            return call.User;
+        var known = EtcdCall.Of(call).User;
+        if (known is not null || node.Auth is not { IsEnabled: true } table)
+            return known;
         if (TokenOf(call) is not { } token)
             return CertifiedUser(call);
         return security.Tokens.TryIdentify(token, table.Revision, out var caller) ? caller.User : null;

@@ -1,5 +1,4 @@
 using System.Threading.Tasks.Sources;
-using KvStore.Grpc.Server;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -45,8 +44,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.</summary>
     public ValueTask<Reply> Begin(RequestId request) => Begin(request, marked: null, isCommand: false);
 
-    /// <summary>As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="GrpcCall.Marks"/> of a client's call.</summary>
-    internal ValueTask<Reply> Begin(RequestId request, GrpcCall? marked, bool isCommand)
+    /// <summary>As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Marks"/> of a client's call.</summary>
+    internal ValueTask<Reply> Begin(RequestId request, EtcdCall? marked, bool isCommand)
     {
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
@@ -183,7 +182,7 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public long Started => started;
 
-    public GrpcCall? Marked { get; init; }
+    public EtcdCall? Marked { get; init; }
 
     public bool IsCommand { get; init; }
 

@@ -174,7 +174,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         }
 
         if (error is null && kind == ReadKind.Txn)
-            call.FailedBranches = TxnBranches.Failed(body.WrittenSpan);
+            EtcdCall.Of(call).FailedBranches = TxnBranches.Failed(body.WrittenSpan);
         if (error is null)
         {
             options.Audit?.OnRead(call, revision);
@@ -188,7 +188,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     private EncodedAnswer Answer(GrpcCall call, CommandKind kind, in Reply reply)
     {
         if (kind == CommandKind.Txn)
-            call.FailedBranches = TxnBranches.Failed(reply.Body.Span);
+            EtcdCall.Of(call).FailedBranches = TxnBranches.Failed(reply.Body.Span);
         return headers.Answer(reply.Revision, reply.Body);
     }
 

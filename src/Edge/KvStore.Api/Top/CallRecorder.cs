@@ -22,7 +22,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         if (kind == OpKind.None && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path))
             return;
         // Some calls are refused before their user is identified. An invalid token is not checked twice.
-        var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated ? call.User : identity.UserOf(call);
+        var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated ? EtcdCall.Of(call).User : identity.UserOf(call);
         Span<byte> client = stackalloc byte[AddressBytesMax];
         client = client[..WriteClient(call, client)];
         Span<byte> user = name is null ? default : stackalloc byte[TopOptions.NameBytesMax];
@@ -32,7 +32,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         if (!Slowest.Accepts(now, now - call.Arrived) || WaitsByDesign(call, status))
             return;
 
-        var slow = stages.Divide(call.Arrived, call.Marks, now);
+        var slow = stages.Divide(call.Arrived, EtcdCall.Of(call).Marks, now);
         slow.EndedUnixMillis = options.Time.GetUtcNow().ToUnixTimeMilliseconds();
         slow.Method = call.Method.Name;
         slow.Key = Google.Protobuf.ByteString.CopyFrom(key[..Math.Min(key.Length, TopOptions.NameBytesMax)]);
@@ -47,7 +47,7 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
     {
         Span<byte> user = stackalloc byte[TopOptions.NameBytesMax];
         // An empty key means the smallest key.
-        Uses.Add(options.Time.GetTimestamp(), UseKinds.NewWatcher, 0, client, user[..WriteUser(call.User, user)], key.IsEmpty ? [0] : key);
+        Uses.Add(options.Time.GetTimestamp(), UseKinds.NewWatcher, 0, client, user[..WriteUser(EtcdCall.Of(call).User, user)], key.IsEmpty ? [0] : key);
     }
 
     /// <summary>The bytes of the caller's IP address; empty for a Unix socket.</summary>

@@ -16,7 +16,7 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
     /// <summary>Returns the first key; empty if there is none.</summary>
     public ReadOnlySpan<byte> AddAll(OpKind kind, ReadOnlySpan<byte> request)
     {
-        (_failedBranches, _answerBytes) = (call.FailedBranches, call.AnswerBytes);
+        (_failedBranches, _answerBytes) = (EtcdCall.Of(call).FailedBranches, call.AnswerBytes);
         AddOperation(kind, request, nesting: 0);
         if (!_hasAdded)
             Add(UseKinds.None, default, 0);

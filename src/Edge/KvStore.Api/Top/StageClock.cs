@@ -1,4 +1,3 @@
-using KvStore.Grpc.Server;
 using KvStore.Protocol.Tops;
 
 namespace KvStore.Api;

@@ -65,7 +65,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         {
             if (await MessageAsync(call, stream, requests.Current).ConfigureAwait(false) is { } posted)
             {
-                queue.User ??= call.User;
+                queue.User ??= EtcdCall.Of(call).User;
                 if (requests.Current.CreateRequest is { } create)
                     recorder?.OnNewWatcher(call, queue.Client.Span, create.Key.Span);
                 await _lane.PostAsync(posted, cancellationToken).ConfigureAwait(false);

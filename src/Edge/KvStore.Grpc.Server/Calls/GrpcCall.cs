@@ -17,9 +17,9 @@ namespace KvStore.Grpc.Server;
 /// </summary>
 /// <remarks>
 /// It replaces the request's lifetime feature. So the package's token is also cancelled at the deadline and, for streams, when the server
-/// stops.
+/// stops. An application adds its own data in a derived class (<see cref="GrpcServiceTable.NewCall"/>).
 /// </remarks>
-public sealed class GrpcCall : IHttpRequestLifetimeFeature
+public class GrpcCall : IHttpRequestLifetimeFeature
 {
     private readonly GrpcMiddleware _middleware;
     private readonly HttpContext _http;
@@ -31,21 +31,23 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     private RequestBody? _request;
     private ResponseBody? _response;
 
-    internal GrpcCall(GrpcMiddleware middleware, HttpContext http, IHeaderDictionary headers, string contentType, MethodEntry entry)
+    protected internal GrpcCall(in CallStart start)
     {
-        _middleware = middleware;
-        _http = http;
-        _contentType = contentType;
-        _hasPlainType = contentType.Length == GrpcHeaders.ContentType.Length;
-        Headers = headers;
-        Entry = entry;
-        _arrived = middleware.Options.Time.GetTimestamp();
+        _middleware = start.Middleware;
+        _http = start.Http;
+        _contentType = start.ContentType;
+        _hasPlainType = start.ContentType.Length == GrpcHeaders.ContentType.Length;
+        Headers = start.Headers;
+        Entry = start.Entry;
+        Timeout = start.Timeout;
+        IsNested = start.IsNested;
+        _arrived = start.Middleware.Options.Time.GetTimestamp();
     }
 
     public RpcMethod Method => Entry.Method;
 
     /// <summary>True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.</summary>
-    public bool IsNested { get; internal init; }
+    public bool IsNested { get; }
 
     /// <summary>The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/> returns.</summary>
     public ReadOnlySpan<byte> Request => _request is null ? default : _request.Message.Span;
@@ -54,7 +56,7 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     public long AnswerBytes => _response?.Bytes ?? 0;
 
     /// <summary>The timeout that the caller sent; null for no limit.</summary>
-    public TimeSpan? Timeout { get; internal set; }
+    public TimeSpan? Timeout { get; }
 
     /// <summary>The time left until the deadline; never negative.</summary>
     public TimeSpan? RemainingTime
@@ -76,11 +78,6 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;
 
-    public CallMarks Marks { get; set; }
-
-    /// <summary>For a transaction, the application notes here which branches ran.</summary>
-    public uint FailedBranches { get; set; }
-
     /// <summary>Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.</summary>
     public CancellationToken CancellationToken => (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
 
@@ -95,12 +92,6 @@ public sealed class GrpcCall : IHttpRequestLifetimeFeature
 
     /// <summary>The caller's verified certificate, or null. The connection owns it.</summary>
     public X509Certificate2? PeerCertificate => _http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
-
-    /// <summary>The caller's user name, once the application has identified it. Null without authentication or valid credentials.</summary>
-    public string? User { get; set; }
-
-    /// <summary>Data that the application keeps with the call, for example the caller's identity.</summary>
-    public object? State { get; set; }
 
     /// <summary>The underlying HTTP request, for everything that this type does not offer.</summary>
     public HttpContext Http => _http;

@@ -1,0 +1,20 @@
+using KvStore.Grpc.Server;
+
+namespace KvStore.Api;
+
+/// <summary>A call to one of <see cref="EtcdServices"/>, with the facts that the services note for Top and for the audit trail.</summary>
+internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
+{
+    /// <summary>The caller's name, once it is identified. Null without authentication or valid credentials.</summary>
+    public string? User { get; set; }
+
+    /// <summary>For a transaction: the branches that ran, as in <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.</summary>
+    public uint FailedBranches { get; set; }
+
+    public CallMarks Marks { get; set; }
+
+    /// <summary>Null unless the call still needs its line in the audit trail.</summary>
+    public AuditedCall? Audited { get; set; }
+
+    public static EtcdCall Of(GrpcCall call) => (EtcdCall)call;
+}

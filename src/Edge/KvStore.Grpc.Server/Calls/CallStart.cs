@@ -1,0 +1,21 @@
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>The facts of a call whose headers are valid. An application passes them on to the constructor of <see cref="GrpcCall"/>.</summary>
+public readonly struct CallStart
+{
+    internal GrpcMiddleware Middleware { get; init; }
+
+    internal HttpContext Http { get; init; }
+
+    internal IHeaderDictionary Headers { get; init; }
+
+    internal string ContentType { get; init; }
+
+    internal MethodEntry Entry { get; init; }
+
+    internal TimeSpan? Timeout { get; init; }
+
+    internal bool IsNested { get; init; }
+}
