@@ -2,7 +2,6 @@ using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.Protocol;
-using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api;
 
@@ -17,10 +16,10 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     {
         var status = node.Status;
         if (status.IsLearner && !IsAllowedOnLearner(call.Method))
-            return ToStatus(EtcdErrors.NotSupportedForLearner);
+            return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))
-            return ToStatus(EtcdErrors.InvalidClientApiVersion);
-        return WantsLeader(call) && !leaders.HasLeaderSoon ? ToStatus(EtcdErrors.NoLeader) : GrpcStatus.OK;
+            return EtcdErrors.InvalidClientApiVersion.ToStatus();
+        return WantsLeader(call) && !leaders.HasLeaderSoon ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
     }
 
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";
@@ -36,6 +35,4 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
         TopService.Path or
         "/grpc.health.v1.Health/Check" or
         "/grpc.health.v1.Health/Watch";
-
-    private static GrpcStatus ToStatus(EtcdError error) => new((StatusCode)(int)error.Code, error.Text);
 }

@@ -34,7 +34,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if ((reply.Request.IsNone ? OfLeader(applied) : Take(reply.Request)) is not { } call)
             return;
         var line = Begin(call).Request(applied).Changes(applied.Changes).NumberUnlessZero("revision", reply.Revision.Value).Number("index", (long)applied.Entry.Index.Value);
-        queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), StatusOf(reply.Error)));
+        queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), reply.Error.ToStatus()));
     }
 
     /// <summary>Call this before a command goes to the node. Without a call, the member proposes it by itself.</summary>
@@ -83,7 +83,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (!queue.TryAdmit())
             return KvStoreErrors.AuditLogBehind;
         var line = Begin(Describe(call), call).Range(request.Key.Span, request.RangeEnd.Span).NumberUnlessZero("at_revision", request.StartRevision);
-        queue.Add(End(line, StatusOf(refused)));
+        queue.Add(End(line, refused.ToStatus()));
         return null;
     }
 
@@ -93,7 +93,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (!IsAudited(method.Rule, call.Request))
             return GrpcStatus.OK;
         if (!queue.TryAdmit(isLogin: method.Request == AuthenticateRequest.Parser))
-            return StatusOf(KvStoreErrors.AuditLogBehind);
+            return KvStoreErrors.AuditLogBehind.ToStatus();
         EtcdCall.Of(call).Audited = Describe(call);
         return GrpcStatus.OK;
     }
@@ -183,6 +183,4 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         .Text("user", call.User).Text("certificate", call.Certificate).Text("address", call.Address).Text("method", call.Method).Text("via", call.Via);
 
     private static byte[] End(AuditLine line, GrpcStatus status) => line.Text("result", status.Code.ToString()).Text("error", status.Message).End();
-
-    private static GrpcStatus StatusOf(EtcdError? error) => error is null ? GrpcStatus.OK : new GrpcStatus((StatusCode)(int)error.Code, error.Text);
 }

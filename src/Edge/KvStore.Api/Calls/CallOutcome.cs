@@ -5,7 +5,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Turns etcd's errors into the status of a call. Both enums of codes have gRPC's numbers.</summary>
+/// <summary>Ends a call with one of etcd's errors.</summary>
 internal static class CallOutcome
 {
     public static void ThrowIfRefused(this EtcdError? error)
@@ -21,12 +21,12 @@ internal static class CallOutcome
         return reply;
     }
 
-    public static RpcException ToException(this EtcdError error) => new(new Status((StatusCode)(int)error.Code, error.Text));
+    public static RpcException ToException(this EtcdError error) => new(error.ToPackageStatus());
 
     /// <summary>Ends the call with the error, without the cost of an exception. For errors that clients cause in large numbers.</summary>
     public static EncodedAnswer Refuse(this ServerCallContext context, EtcdError error)
     {
-        context.Status = new Status((StatusCode)(int)error.Code, error.Text);
+        context.Status = error.ToPackageStatus();
         return EncodedAnswer.None;
     }
 }

@@ -58,7 +58,7 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, ApiOptions opt
         }
         catch (GrpcException refused)
         {
-            return new Reply { Error = new EtcdError((GrpcCode)(int)refused.Code, refused.Status.Message) };
+            return new Reply { Error = refused.Status.ToError() };
         }
     }
 }

@@ -39,7 +39,7 @@ public sealed class PeerCalls
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };
         if (reply.Error is { } error)
-            throw new GrpcException((StatusCode)(int)error.Code, error.Text);
+            throw new GrpcException(error.ToStatus());
         return reply.Body;
     }
 }

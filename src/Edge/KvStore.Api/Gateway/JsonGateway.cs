@@ -135,7 +135,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         }
         catch (RpcException refused)
         {
-            await WriteErrorAsync(http, StatusOf(refused)).ConfigureAwait(false);
+            await WriteErrorAsync(http, refused.Status.ToStatus()).ConfigureAwait(false);
             return;
         }
 
@@ -163,7 +163,7 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         }
         catch (RpcException ended)
         {
-            await EndWithErrorAsync(http, StatusOf(ended)).ConfigureAwait(false);
+            await EndWithErrorAsync(http, ended.Status.ToStatus()).ConfigureAwait(false);
         }
         finally
         {
@@ -192,8 +192,6 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
 
         await requests.CompleteAsync().ConfigureAwait(false);
     }
-
-    private static GrpcStatus StatusOf(RpcException refused) => new((StatusCode)(int)refused.StatusCode, refused.Status.Detail);
 
     private static async Task EndWithErrorAsync(HttpContext http, GrpcStatus status)
     {

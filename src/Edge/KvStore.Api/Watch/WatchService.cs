@@ -4,7 +4,6 @@ using KvStore.Node;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
-using GoStatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api;
 
@@ -95,7 +94,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused = identity.Error ?? Authorize(identity, request);
         refused = options.Audit?.AdmitWatcher(call, request, refused) ?? refused;
-        return refused is null ? null : $"rpc error: code = {(GoStatusCode)(int)refused.Code} desc = {refused.Text}";
+        return refused is null ? null : $"rpc error: code = {refused.ToStatus().Code} desc = {refused.Text}";
     }
 
     private static EtcdError? Authorize(in Identity identity, WatchCreateRequest request)
