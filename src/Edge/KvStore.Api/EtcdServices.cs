@@ -12,6 +12,7 @@ namespace KvStore.Api;
 public sealed class EtcdServices : IDisposable
 {
     private readonly LeaderMonitor _leaders;
+    private readonly LeaderChanges _leaderChanges;
     private readonly RequestRules _rules;
     private readonly CallRecorder? _recorder;
     private readonly TopService _top;
@@ -29,8 +30,9 @@ public sealed class EtcdServices : IDisposable
         var nodeCalls = new NodeCalls(node, calls, ids, peers, options, security);
         var quota = new QuotaGuard(node, nodeCalls, options);
         var accounts = new LimitAccounts(options.Time);
-        var leader = new LeaderCalls(node, peers, options);
-        var promotion = new PromotionCalls(nodeCalls, leader);
+        _leaderChanges = new LeaderChanges(node, options.Time);
+        var leader = new LeaderCalls(node, peers, _leaderChanges, options);
+        var promotion = new PromotionCalls(node, nodeCalls, leader);
         var progress = new ClusterProgress(node, nodeCalls, leader);
         var proposals = new MembershipProposals(nodeCalls, progress);
         var leases = new LeaderLeases(nodeCalls, leader);
@@ -38,7 +40,7 @@ public sealed class EtcdServices : IDisposable
         _leaders = new LeaderMonitor(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
-        PeerCalls = new PeerCalls(leases, new CorruptionCheck(node, nodeCalls, peers, options), promotion, progress);
+        PeerCalls = new PeerCalls(leader, leases, new CorruptionCheck(node, nodeCalls, peers, options), promotion, progress);
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security);
         var kv = new KvService(node, nodeCalls, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, measures, options);
@@ -93,6 +95,7 @@ public sealed class EtcdServices : IDisposable
     public void Dispose()
     {
         _leaders.Dispose();
+        _leaderChanges.Dispose();
         _top.Dispose();
         _passwords.Dispose();
     }

@@ -76,6 +76,9 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
     /// <summary>What reads are refused with.</summary>
     public EtcdError? ReadError { get; set; }
 
+    /// <summary>The number of replies that wait for <see cref="Release"/>.</summary>
+    public int HeldReplies => _held.Count;
+
     public int Proposals { get; private set; }
 
     public int Reads { get; private set; }

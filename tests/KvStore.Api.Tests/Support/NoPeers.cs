@@ -9,10 +9,14 @@ internal sealed class NoPeers : IPeerCalls
 {
     public Func<MemberId, string, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>? Answer { get; set; }
 
+    /// <summary>If set, it answers instead of <see cref="Answer"/>, and may take its time.</summary>
+    public Func<MemberId, string, CancellationToken, Task<ReadOnlyMemory<byte>>>? AnswerLater { get; set; }
+
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
     public ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        Answer is null ? throw new GrpcException(StatusCode.Unavailable, "no connection") : ValueTask.FromResult(Answer(to, method, request));
+        AnswerLater is not null ? new(AnswerLater(to, method, cancellationToken))
+        : Answer is null ? throw new GrpcException(StatusCode.Unavailable, "no connection") : ValueTask.FromResult(Answer(to, method, request));
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
 }

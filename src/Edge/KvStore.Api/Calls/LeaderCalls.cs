@@ -1,30 +1,20 @@
 using KvStore.Grpc;
 using KvStore.Node;
+using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
+using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api;
 
 /// <summary>
 /// Requests that only the leader can answer. If this member leads, it answers them itself; otherwise it forwards them to the leader. It
-/// keeps looking for a leader until the server's time limit.
+/// keeps looking for a leader until the server's time limit. A request that waits for a leader goes to its successor as soon as that is known.
 /// </summary>
-internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, ApiOptions options)
+internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges changes, ApiOptions options)
 {
     /// <summary>Pause before the next attempt when no leader answers (etcd's value).</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
-
-    /// <summary>Time limit of one attempt. The next attempt may go to another leader.</summary>
-    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
-
-    /// <summary>Whether this member leads, as far as it knows.</summary>
-    public bool IsHere => node.Status.IsLeader;
-
-    /// <summary>Whether another attempt may find the leader. Any other error comes from the leader and is final.</summary>
-    public static bool IsAboutLeadership(EtcdError? error) =>
-        error is not null
-        && (error == EtcdErrors.NotLeader || error == EtcdErrors.NoLeader || error == EtcdErrors.LeaderChanged
-            || error == EtcdErrors.NotPrimaryLessor || error.Code == GrpcCode.Unavailable);
 
     /// <param name="method">The name of the call between members.</param>
     /// <param name="question">The request.</param>
@@ -34,31 +24,67 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, ApiOptions opt
     public async ValueTask<Reply> AskAsync<T>(string method, T question, Func<T, byte[]> encode, Func<T, ValueTask<Reply>> answer, CancellationToken cancellationToken)
     {
         var started = options.Time.GetTimestamp();
-        while (true)
+        for (var left = options.RequestTimeout; left > TimeSpan.Zero; left = options.RequestTimeout - options.Time.GetElapsedTime(started))
         {
-            var reply = await AskOnceAsync(method, question, encode, answer, cancellationToken).ConfigureAwait(false);
+            var status = node.Status;
+            var reply = status switch
+            {
+                { IsLeader: true } => await UnlessReplacedAsync(answer(question), status).ConfigureAwait(false),
+                { HasLeader: true } => await ForwardAsync(status, method, encode(question), left, cancellationToken).ConfigureAwait(false),
+                _ => new Reply { Error = EtcdErrors.NoLeader },
+            };
             if (!IsAboutLeadership(reply.Error))
                 return reply;
-            if (options.Time.GetElapsedTime(started) >= options.RequestTimeout)
-                return new Reply { Error = EtcdErrors.Timeout };
-            await Task.Delay(RetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
+            if (!changes.HasSuccessor(status))
+                await Task.Delay(RetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
         }
+
+        return new Reply { Error = EtcdErrors.Timeout };
     }
 
-    private async ValueTask<Reply> AskOnceAsync<T>(string method, T question, Func<T, byte[]> encode, Func<T, ValueTask<Reply>> answer, CancellationToken cancellationToken)
+    /// <summary>Answers a request that another member has forwarded. If this member is replaced meanwhile, the error is "leader changed".</summary>
+    public ValueTask<Reply> AnswerAsync(Func<ValueTask<Reply>> answer)
     {
         var status = node.Status;
-        if (status.IsLeader)
-            return await answer(question).ConfigureAwait(false);
-        if (!status.HasLeader)
-            return new Reply { Error = EtcdErrors.NoLeader };
+        return status.IsLeader ? UnlessReplacedAsync(answer(), status) : answer();
+    }
+
+    /// <summary>Whether another attempt may find the leader. Any other error comes from the leader and is final.</summary>
+    private static bool IsAboutLeadership(EtcdError? error) =>
+        error is not null
+        && (error == EtcdErrors.NotLeader || error == EtcdErrors.NoLeader || error == EtcdErrors.LeaderChanged
+            || error == EtcdErrors.NotPrimaryLessor || error.Code == GrpcCode.Unavailable);
+
+    private async ValueTask<Reply> UnlessReplacedAsync(ValueTask<Reply> reply, NodeStatus asked)
+    {
+        if (reply.IsCompleted)
+            return await reply.ConfigureAwait(false);
+        var waiting = reply.AsTask();
+        return await changes.WaitUnlessReplacedAsync(waiting, asked).ConfigureAwait(false)
+            ? await waiting.ConfigureAwait(false)
+            : new Reply { Error = EtcdErrors.LeaderChanged };
+    }
+
+    private async ValueTask<Reply> ForwardAsync(NodeStatus status, string method, byte[] request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var call = CallAsync(status.Leader, method, request, timeout, ending.Token);
+        if (await changes.WaitUnlessReplacedAsync(call, status).ConfigureAwait(false))
+            return await call.ConfigureAwait(false);
+        await ending.CancelAsync().ConfigureAwait(false);
+        return new Reply { Error = EtcdErrors.LeaderChanged };
+    }
+
+    private async Task<Reply> CallAsync(MemberId leader, string method, byte[] request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
         try
         {
-            return new Reply { Body = await peers.CallAsync(status.Leader, method, encode(question), CallTimeout, cancellationToken).ConfigureAwait(false) };
+            return new Reply { Body = await peers.CallAsync(leader, method, request, timeout, cancellationToken).ConfigureAwait(false) };
         }
         catch (GrpcException refused)
         {
-            return new Reply { Error = refused.Status.ToError() };
+            // The deadline is this member's, not the client's. Clients repeat a request after etcd's "request timed out".
+            return new Reply { Error = refused.Code == StatusCode.DeadlineExceeded ? EtcdErrors.Timeout : refused.Status.ToError() };
         }
     }
 }

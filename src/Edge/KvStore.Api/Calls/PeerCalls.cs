@@ -9,13 +9,15 @@ namespace KvStore.Api;
 /// <summary>Answers the calls that other members send with <see cref="IPeerCalls"/>.</summary>
 public sealed class PeerCalls
 {
+    private readonly LeaderCalls _leader;
     private readonly LeaderLeases _leases;
     private readonly CorruptionCheck _hashes;
     private readonly PromotionCalls _promotion;
     private readonly ClusterProgress _progress;
 
-    internal PeerCalls(LeaderLeases leases, CorruptionCheck hashes, PromotionCalls promotion, ClusterProgress progress)
+    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, CorruptionCheck hashes, PromotionCalls promotion, ClusterProgress progress)
     {
+        _leader = leader;
         _leases = leases;
         _hashes = hashes;
         _promotion = promotion;
@@ -31,9 +33,11 @@ public sealed class PeerCalls
     {
         var reply = method switch
         {
-            LeaderLeases.KeepAliveMethod or LeaderLeases.TimeToLiveMethod => await _leases.AnswerAsync(method, request).ConfigureAwait(false),
+            LeaderLeases.KeepAliveMethod or LeaderLeases.TimeToLiveMethod =>
+                await _leader.AnswerAsync(() => _leases.AnswerAsync(method, request)).ConfigureAwait(false),
+            // A promotion that is under way may succeed under the next leader, so its answer is awaited.
             PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
-            ClusterProgress.Method => await _progress.AnswerAsync(request).ConfigureAwait(false),
+            ClusterProgress.Method => await _leader.AnswerAsync(() => _progress.AnswerAsync(request)).ConfigureAwait(false),
             CorruptionCheck.Method => await _hashes.AnswerAsync(request).ConfigureAwait(false),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),

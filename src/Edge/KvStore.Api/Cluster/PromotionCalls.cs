@@ -1,19 +1,31 @@
 using Google.Protobuf;
 using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
 /// <summary>Promotes a learner. Only the leader knows how far the learner is, so other members ask the leader.</summary>
-internal sealed class PromotionCalls(NodeCalls calls, LeaderCalls leader)
+internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls leader)
 {
     public const string Method = "member/promote";
 
     /// <summary>The body of a MemberPromoteResponse, or the error. The caller must be authorized already.</summary>
-    public ValueTask<Reply> PromoteAsync(MemberPromoteRequest request, CancellationToken cancellationToken) =>
-        leader.AskAsync(Method, request, static request => request.ToByteArray(), AnswerAsync, cancellationToken);
+    public async ValueTask<Reply> PromoteAsync(MemberPromoteRequest request, CancellationToken cancellationToken)
+    {
+        var before = node.Status;
+        var reply = await leader.AskAsync(Method, request, static request => request.ToByteArray(), AnswerAsync, cancellationToken).ConfigureAwait(false);
+        var wasLearner = before.Members.Any(member => member.Id.Value == request.ID && member.IsLearner);
+        if (reply.Error != EtcdErrors.MemberNotLearner || !wasLearner || node.Status.Term == before.Term)
+            return reply;
+
+        // The former leader had proposed the promotion, so its successor found a voter.
+        var read = await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
+        var promoted = new MemberPromoteResponse { Members = { node.Status.Members.Select(static member => member.ToMessage()) } };
+        return read.Error is null ? new Reply { Body = promoted.ToByteArray() } : read;
+    }
 
     /// <summary>Answers as the leader. On another member the error is "not leader".</summary>
     public ValueTask<Reply> AnswerAsync(MemberPromoteRequest request) => calls.AskAsync(call: null, new MembershipRequest

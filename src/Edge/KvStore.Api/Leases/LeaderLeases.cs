@@ -22,17 +22,8 @@ internal sealed class LeaderLeases(NodeCalls calls, LeaderCalls leader)
     public long Renewals => Interlocked.Read(ref _renewals);
 
     /// <summary>The body of a LeaseKeepAliveResponse, or the error.</summary>
-    public async ValueTask<Reply> KeepAliveAsync(LeaseId lease, Caller caller, CancellationToken cancellationToken)
-    {
-        if (leader.IsHere)
-        {
-            var reply = await RenewAsync(lease, caller).ConfigureAwait(false);
-            if (!LeaderCalls.IsAboutLeadership(reply.Error))
-                return reply;
-        }
-
-        return await leader.AskAsync(KeepAliveMethod, Question(lease.Value, withKeys: false, caller), static question => question.ToByteArray(), RenewAsync, cancellationToken).ConfigureAwait(false);
-    }
+    public ValueTask<Reply> KeepAliveAsync(LeaseId lease, Caller caller, CancellationToken cancellationToken) =>
+        leader.AskAsync(KeepAliveMethod, new NodeRequest.KeepAlive(lease, caller), Encode, RenewAsync, cancellationToken);
 
     /// <summary>The body of a LeaseTimeToLiveResponse, or the error.</summary>
     public ValueTask<Reply> TimeToLiveAsync(LeaseTimeToLiveRequest request, in Caller caller, CancellationToken cancellationToken) =>
@@ -48,15 +39,17 @@ internal sealed class LeaderLeases(NodeCalls calls, LeaderCalls leader)
     private ValueTask<Reply> TimeToLiveAsync(LeaseQuestion question) =>
         calls.AskAsync(call: null, new NodeRequest.TimeToLive(new LeaseId(question.Lease), question.Keys, CallerOf(question)));
 
-    private ValueTask<Reply> RenewAsync(LeaseQuestion question) => RenewAsync(new LeaseId(question.Lease), CallerOf(question));
+    private ValueTask<Reply> RenewAsync(LeaseQuestion question) => RenewAsync(new NodeRequest.KeepAlive(new LeaseId(question.Lease), CallerOf(question)));
 
-    private async ValueTask<Reply> RenewAsync(LeaseId lease, Caller caller)
+    private async ValueTask<Reply> RenewAsync(NodeRequest.KeepAlive renewal)
     {
-        var reply = await calls.AskAsync(call: null, new NodeRequest.KeepAlive(lease, caller)).ConfigureAwait(false);
+        var reply = await calls.AskAsync(call: null, renewal).ConfigureAwait(false);
         if (reply.Error is null && LeaseKeepAliveResponse.Parser.ParseFrom(reply.Body.Span).TTL > 0)
             Interlocked.Increment(ref _renewals);
         return reply;
     }
+
+    private static byte[] Encode(NodeRequest.KeepAlive renewal) => Question(renewal.Lease.Value, withKeys: false, renewal.Caller).ToByteArray();
 
     private static Caller CallerOf(LeaseQuestion question) =>
         question.Caller is { } known ? new Caller(known.User, new AuthRevision(known.AuthRevision)) : Caller.None;

@@ -1,0 +1,88 @@
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Ends the wait for a leader's answer as soon as this member knows a later leader. A leader that is frozen, or whose disk hangs, neither
+/// answers nor closes its connections. All waits share one timer, which rests while there are none. Any thread.
+/// </summary>
+internal sealed class LeaderChanges : IDisposable
+{
+    /// <summary>How often the status is read while calls wait. It is a small part of the shortest election.</summary>
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(20);
+
+    private readonly IKvNode _node;
+    private readonly ITimer _timer;
+    private readonly Lock _lock = new();
+    private CancellationTokenSource _changed = new();
+    private (MemberId Leader, Term Term) _seen;
+    private int _waiting;
+    private bool _isLooking;
+
+    public LeaderChanges(IKvNode node, TimeProvider time)
+    {
+        _node = node;
+        _timer = time.CreateTimer(static changes => ((LeaderChanges)changes!).Look(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>True if a leader is known, and it is a later one than that of <paramref name="asked"/>.</summary>
+    public bool HasSuccessor(NodeStatus asked) =>
+        _node.Status is { HasLeader: true } now && (now.Leader, now.Term) != (asked.Leader, asked.Term);
+
+    /// <summary>
+    /// Waits for the answer of the leader of <paramref name="asked"/>. False if its successor is known first. The loss of the leader alone
+    /// does not end the wait: the answer may still come, and there is nobody else to ask.
+    /// </summary>
+    public async ValueTask<bool> WaitUnlessReplacedAsync(Task answer, NodeStatus asked)
+    {
+        Interlocked.Increment(ref _waiting);
+        try
+        {
+            while (!answer.IsCompleted)
+            {
+                // Taken before the status is read, so that no change is missed in between.
+                var changed = NextChange();
+                if (HasSuccessor(asked))
+                    return false;
+                await answer.WaitAsync(changed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            return true;
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _waiting);
+        }
+    }
+
+    /// <summary>Calls may still wait, so the source of their token stays usable. It holds no handle.</summary>
+    public void Dispose() => _timer.Dispose();
+
+    private CancellationToken NextChange()
+    {
+        lock (_lock)
+        {
+            if (!_isLooking)
+                _isLooking = _timer.Change(LookInterval, Timeout.InfiniteTimeSpan);
+            return _changed.Token;
+        }
+    }
+
+    private void Look()
+    {
+        lock (_lock)
+        {
+            var status = _node.Status;
+            if (_seen != (status.Leader, status.Term))
+            {
+                _seen = (status.Leader, status.Term);
+                // The waiting calls continue on the thread pool, not under this lock.
+                _ = _changed.CancelAsync();
+                _changed = new CancellationTokenSource();
+            }
+
+            _isLooking = Volatile.Read(ref _waiting) > 0 && _timer.Change(LookInterval, Timeout.InfiniteTimeSpan);
+        }
+    }
+}
