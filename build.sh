@@ -43,120 +43,12 @@ TXT
 say() { printf '%s\n' "$*" >&2; }
 die() { say "build.sh: $*"; exit 1; }
 
-# ---- what the machine must have -------------------------------------------------------------------------------------
-
-need_dotnet() {
-  command -v dotnet >/dev/null 2>&1 ||
-    die "the .NET 10 SDK is not installed. Install it (package dotnet-sdk-10.0, or the installer of your platform) and put 'dotnet' on PATH."
-  dotnet --list-sdks | grep -q '^10\.' ||
-    die "the .NET 10 SDK is needed; this machine has: $(dotnet --list-sdks | cut -d' ' -f1 | tr '\n' ' ')"
-}
-
-as_root() {
-  if [ "$(id -u)" = 0 ]; then "$@"
-  elif command -v sudo >/dev/null 2>&1; then sudo "$@"
-  else die "installing a package needs root: run '$*' as root, then this command again"
-  fi
-}
-
-# Asks first if there is a terminal. `run` and `cluster` never install anything.
-# $1 = the purpose, the rest = package names
-install_packages() {
-  local purpose=$1 answer; shift
-  if [ -t 0 ]; then
-    read -rp "Install $* ($purpose)? [y/N] " answer
-    [[ "$answer" = [yY]* ]] || return 1
-  fi
-  say "installing $* ($purpose)"
-  if command -v apt-get >/dev/null 2>&1; then as_root apt-get update -qq && as_root apt-get install -y -qq --no-install-recommends "$@" >/dev/null
-  elif command -v dnf >/dev/null 2>&1; then as_root dnf install -y -q "$@"
-  elif command -v brew >/dev/null 2>&1; then brew install "$@"
-  else return 1
-  fi
-}
-
-# $1 = a program whose package has the same name, $2 = the purpose
-need_program() {
-  command -v "$1" >/dev/null 2>&1 || install_packages "$2" "$1" || die "install $1, then run this command again"
-}
-
-# Native programs are linked by the platform's own tools.
-need_linker() {
-  command -v clang >/dev/null 2>&1 || command -v gcc >/dev/null 2>&1 && return
-  command -v apt-get >/dev/null 2>&1 && [ -z "${linker_refused:-}" ] || return 0
-  (install_packages "to link native programs" gcc libc6-dev) || { linker_refused=true; say "gcc was not installed"; }
-}
-
-# Downloads packages without installing them (a package of a server would start a service) and unpacks them.
-# $1 = folder, $2 = apt options (words), the rest = package names
-unpack_debian() {
-  local folder=$1 options=$2; shift 2
-  local work; work=$(mktemp -d)
-  # shellcheck disable=SC2086
-  (cd "$work" && apt-get -qq $options download "$@" 2>/dev/null) || { rm -rf "$work"; return 1; }
-  mkdir -p "$folder"
-  local package
-  for package in "$work"/*.deb; do dpkg -x "$package" "$folder"; done
-  rm -rf "$work"
-}
-
-# etcd 3.5 lives in Debian's unstable suite: a private source list and state folder reach it and leave the machine's own
-# package lists alone.
-need_etcd() {
-  [ -x "$CACHE/etcd/usr/bin/etcd" ] && return
-  command -v apt-get >/dev/null 2>&1 || die "the tests that compare with etcd need its binaries: put etcd and etcdctl 3.5 into $CACHE/etcd/usr/bin"
-  say "fetching etcd for the comparison tests"
-  local state="$CACHE/apt" uri
-  [ -n "$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 2>/dev/null | head -1)" ] || as_root apt-get update -qq
-  uri=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -1)
-  mkdir -p "$state/state/lists/partial" "$state/cache/archives/partial"
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $uri sid main" > "$state/sid.list"
-  local options="-o Dir::Etc::sourcelist=$state/sid.list -o Dir::Etc::sourceparts=- -o Dir::State=$state/state -o Dir::Cache=$state/cache -o Dir::State::status=/var/lib/dpkg/status -o APT::Sandbox::User=root"
-  # shellcheck disable=SC2086
-  apt-get -qq $options update
-  unpack_debian "$CACHE/etcd" "$options" etcd-server etcd-client || die "etcd-server and etcd-client could not be downloaded"
-  rm -rf "$state"
-}
-
-# The distribution's own, older etcdctl is one more client that must work; h2load is the cheap load generator.
-need_clients() {
-  command -v apt-get >/dev/null 2>&1 || return 0
-  [ -x "$CACHE/etcd-old/usr/bin/etcdctl" ] && [ -x "$CACHE/h2load/usr/bin/h2load" ] && return
-  ls /var/lib/apt/lists/*Packages* >/dev/null 2>&1 || (as_root apt-get update -qq) || say "the lists of packages could not be updated"
-  if [ ! -x "$CACHE/etcd-old/usr/bin/etcdctl" ]; then
-    unpack_debian "$CACHE/etcd-old" "-o APT::Sandbox::User=root" etcd-client || say "the distribution's etcd-client could not be downloaded"
-  fi
-  if [ ! -x "$CACHE/h2load/usr/bin/h2load" ]; then
-    local packages
-    packages="nghttp2-client $(apt-cache depends --recurse --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces --no-enhances nghttp2-client 2>/dev/null |
-      grep -E '^(libnghttp2|libev|libc-ares|libjansson|libjemalloc|libevent|libxml2|libngtcp2)' | sort -u | tr '\n' ' ')"
-    # shellcheck disable=SC2086
-    unpack_debian "$CACHE/h2load" "-o APT::Sandbox::User=root" $packages || say "h2load could not be downloaded"
-  fi
-}
-
-# Checks the alert rules, which are written in its language. Of the package of Prometheus (19 MB) only this program stays.
-need_promtool() {
-  local folder="$CACHE/prometheus"
-  command -v apt-get >/dev/null 2>&1 && [ ! -x "$folder/usr/bin/promtool" ] || return 0
-  unpack_debian "$folder.new" "-o APT::Sandbox::User=root" prometheus || { say "promtool could not be downloaded"; return 0; }
-  mkdir -p "$folder/usr/bin"
-  mv "$folder.new/usr/bin/promtool" "$folder/usr/bin/"
-  rm -rf "$folder.new"
-}
-
-# Debian has no package of Kubernetes' servers; conda-forge has.
-need_kubernetes() {
-  [ ! -x "$CACHE/kubernetes/bin/kube-apiserver" ] || return 0
-  say "fetching Kubernetes for the tests of its manifests"
-  micromamba create -y -q -p "$CACHE/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >/dev/null ||
-    say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
-}
+. eng/prerequisites.sh
+. eng/native.sh
+. eng/release.sh
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
 sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
-
-# ---- commands ---------------------------------------------------------------------------------------------------------
 
 # $1 = a project, or nothing for all
 build() {
@@ -168,52 +60,6 @@ build() {
     grep -E 'error|warning' "$log" | sort -u >&2 || cat "$log" >&2
     die "the build failed; the whole output is in .cache/build.log"
   fi
-}
-
-# Publishes a program compiled ahead of time, if the folder does not hold this build of it: FOLDER.made has the checksum of all that it was made of
-# and with, and is younger than they are. Native code where there are a linker and the compiler's package; else what .NET's own runtime completes,
-# which starts in three times the time. Symbols for a debugger take a quarter more: `SYMBOLS=true ./build.sh publish` makes them, too.
-# $1 = project, $2 = its name, $3 = folder
-ahead_of_time() {
-  local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
-  # The native compiler keeps most of what it allocates, so collecting often gains nothing.
-  local young_bytes=0x20000000
-  need_linker
-  sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)
-  if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
-  for way in Native ReadyToRun; do
-    rm -rf "$3" "$3.made"
-    log="$3.$way.log"
-    # The build before it has made the libraries and had the analyzers look at the code.
-    if sdk publish "src/Apps/$1" "-p:HandOut=$way" "-p:NativeDebugSymbols=$SYMBOLS" -p:BuildProjectReferences=false -p:RunAnalyzers=false -o "$3" >"$log" 2>&1; then
-      printf '%s\n' "$sum" >"$3.made"
-      return
-    fi
-    # What the compiler finds wrong with the code is no reason for another way.
-    ! grep -E 'error (IL|CS)[0-9]+' "$log" | sort -u >&2 || die "$2 cannot be made a native program"
-    say "$2 could not be made by $way; $log says why"
-  done
-  return 1
-}
-
-# Where nothing can be compiled ahead of time, the folder gets the same program without it.
-fast_ctl() {
-  ahead_of_time KvStore.Ctl kvctl "$CACHE/kvctl" && return
-  say "kvctl works as well, and starts slower"
-  dotnet publish src/Apps/KvStore.Ctl -c "$CONFIGURATION" -o "$CACHE/kvctl" -nologo -v quiet >"$CACHE/kvctl.log" 2>&1 || die "kvctl could not be published; .cache/kvctl.log says why"
-}
-
-# The tests start members by the hundred, and use these where they are there.
-fast_server() {
-  ahead_of_time KvStore.Server kvstore "$CACHE/publish" || say "the tests take longer"
-}
-
-# At once: each of them leaves a processor idle at times.
-both_fast() {
-  local server
-  fast_server & server=$!
-  fast_ctl
-  wait "$server"
 }
 
 # Builds the two programs alone, without looking for faults in the code, and only if a file that they are made of has changed. They lie in a folder
@@ -309,61 +155,6 @@ simulate() { build tests/KvStore.Simulation; exec "$SIMULATOR" "$@"; }
 fresh_server() {
   build "${1:-}"
   ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
-}
-
-# What is deployed: both programs in one folder.
-publish() {
-  build src/Apps/Programs.slnf
-  say "compiling kvstore and kvctl ahead of time: a few minutes if they have changed"
-  ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
-  fast_ctl
-  cp -r "$CACHE/kvctl/." "$CACHE/publish"
-  [ ! -e "$CACHE/publish/kvstore.dll" ] || say "without a linker and the native compiler's package: these programs need .NET's runtime (aspnetcore-runtime-10.0)"
-  say "the programs are in $CACHE/publish"
-}
-
-version() {
-  need_dotnet
-  dotnet msbuild src/Apps/KvStore.Ctl -t:FindReleaseVersion -getProperty:PackageVersion
-}
-
-# The projects that say IsPackable, and kvctl. They are built in a folder of their own, because only packages contain their commit.
-# The symbols are inside the assemblies: a debugger then needs no symbol server.
-pack() {
-  local solution="$CACHE/pack/Packages.slnx" release
-  release=$(version)
-  say "making the NuGet packages of $release"
-  rm -rf "$CACHE/packages" "$CACHE/pack/publish"
-  mkdir -p "$CACHE/pack"
-  { echo '<Solution>'; printf '<Project Path="../../%s" />\n' src/*/*/*.csproj deploy/package/tool/*.csproj; echo '</Solution>'; } >"$solution"
-  KVSTORE_VERSION=$release sdk pack "$solution" --artifacts-path "$CACHE/pack" -p:Packaging=true -p:RunAnalyzers=false -p:UseAppHost=false \
-    -p:DebugType=embedded -p:ContinuousIntegrationBuild=true -p:WarnOnPackingNonPackableProject=false >&2 || die "packing failed"
-  ls "$CACHE/packages"
-}
-
-# artifacts/ is replaced only when all of the release is made.
-package() {
-  local folder="$CACHE/artifacts" kinds=(archive bill) kind release
-  [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
-  if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
-  need_program jq "to write the image and the bill of materials"
-  release=$(version)
-  # A commit during the build must not give the files different versions.
-  local -x KVSTORE_VERSION=$release
-  [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $release does not show"
-  publish
-  [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"
-  pack >/dev/null
-  rm -rf "$folder"
-  cp -r "$CACHE/packages" "$folder"
-  for kind in "${kinds[@]}"; do
-    say "running deploy/package/make-$kind.sh"
-    "deploy/package/make-$kind.sh" "$CACHE/publish" "$release" "$folder" >/dev/null
-  done
-  (cd "$folder" && sha256sum -- * >SHA256SUMS)
-  rm -rf artifacts
-  mv "$folder" artifacts
-  du --si --apparent-size artifacts/*
 }
 
 # $1 = a part of the names of test classes, or nothing for all

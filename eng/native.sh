@@ -1,0 +1,48 @@
+# shellcheck shell=bash
+# Part of build.sh: compiles kvstore and kvctl ahead of time for this machine (ADR 0021).
+
+# Publishes a program compiled ahead of time, if the folder does not hold this build of it: FOLDER.made has the checksum of all that it was made of
+# and with, and is younger than they are. Native code where there are a linker and the compiler's package; else what .NET's own runtime completes,
+# which starts in three times the time. Symbols for a debugger take a quarter more: `SYMBOLS=true ./build.sh publish` makes them, too.
+# $1 = project, $2 = its name, $3 = folder
+ahead_of_time() {
+  local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
+  # The native compiler keeps most of what it allocates, so collecting often gains nothing.
+  local young_bytes=0x20000000
+  need_linker
+  sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)
+  if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
+  for way in Native ReadyToRun; do
+    rm -rf "$3" "$3.made"
+    log="$3.$way.log"
+    # The build before it has made the libraries and had the analyzers look at the code.
+    if sdk publish "src/Apps/$1" "-p:HandOut=$way" "-p:NativeDebugSymbols=$SYMBOLS" -p:BuildProjectReferences=false -p:RunAnalyzers=false -o "$3" >"$log" 2>&1; then
+      printf '%s\n' "$sum" >"$3.made"
+      return
+    fi
+    # What the compiler finds wrong with the code is no reason for another way.
+    ! grep -E 'error (IL|CS)[0-9]+' "$log" | sort -u >&2 || die "$2 cannot be made a native program"
+    say "$2 could not be made by $way; $log says why"
+  done
+  return 1
+}
+
+# Where nothing can be compiled ahead of time, the folder gets the same program without it.
+fast_ctl() {
+  ahead_of_time KvStore.Ctl kvctl "$CACHE/kvctl" && return
+  say "kvctl works as well, and starts slower"
+  dotnet publish src/Apps/KvStore.Ctl -c "$CONFIGURATION" -o "$CACHE/kvctl" -nologo -v quiet >"$CACHE/kvctl.log" 2>&1 || die "kvctl could not be published; .cache/kvctl.log says why"
+}
+
+# The tests start members by the hundred, and use these where they are there.
+fast_server() {
+  ahead_of_time KvStore.Server kvstore "$CACHE/publish" || say "the tests take longer"
+}
+
+# At once: each of them leaves a processor idle at times.
+both_fast() {
+  local server
+  fast_server & server=$!
+  fast_ctl
+  wait "$server"
+}

@@ -1,0 +1,57 @@
+# shellcheck shell=bash
+# Part of build.sh: makes the files of a release, with the scripts in deploy/package (ADR 0028).
+
+# What is deployed: both programs in one folder.
+publish() {
+  build src/Apps/Programs.slnf
+  say "compiling kvstore and kvctl ahead of time: a few minutes if they have changed"
+  ahead_of_time KvStore.Server kvstore "$CACHE/publish" || die "publishing failed"
+  fast_ctl
+  cp -r "$CACHE/kvctl/." "$CACHE/publish"
+  [ ! -e "$CACHE/publish/kvstore.dll" ] || say "without a linker and the native compiler's package: these programs need .NET's runtime (aspnetcore-runtime-10.0)"
+  say "the programs are in $CACHE/publish"
+}
+
+version() {
+  need_dotnet
+  dotnet msbuild src/Apps/KvStore.Ctl -t:FindReleaseVersion -getProperty:PackageVersion
+}
+
+# The projects that say IsPackable, and kvctl. They are built in a folder of their own, because only packages contain their commit.
+# The symbols are inside the assemblies: a debugger then needs no symbol server.
+pack() {
+  local solution="$CACHE/pack/Packages.slnx" release
+  release=$(version)
+  say "making the NuGet packages of $release"
+  rm -rf "$CACHE/packages" "$CACHE/pack/publish"
+  mkdir -p "$CACHE/pack"
+  { echo '<Solution>'; printf '<Project Path="../../%s" />\n' src/*/*/*.csproj deploy/package/tool/*.csproj; echo '</Solution>'; } >"$solution"
+  KVSTORE_VERSION=$release sdk pack "$solution" --artifacts-path "$CACHE/pack" -p:Packaging=true -p:RunAnalyzers=false -p:UseAppHost=false \
+    -p:DebugType=embedded -p:ContinuousIntegrationBuild=true -p:WarnOnPackingNonPackableProject=false >&2 || die "packing failed"
+  ls "$CACHE/packages"
+}
+
+# artifacts/ is replaced only when all of the release is made.
+package() {
+  local folder="$CACHE/artifacts" kinds=(archive bill) kind release
+  [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
+  if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
+  need_program jq "to write the image and the bill of materials"
+  release=$(version)
+  # A commit during the build must not give the files different versions.
+  local -x KVSTORE_VERSION=$release
+  [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $release does not show"
+  publish
+  [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"
+  pack >/dev/null
+  rm -rf "$folder"
+  cp -r "$CACHE/packages" "$folder"
+  for kind in "${kinds[@]}"; do
+    say "running deploy/package/make-$kind.sh"
+    "deploy/package/make-$kind.sh" "$CACHE/publish" "$release" "$folder" >/dev/null
+  done
+  (cd "$folder" && sha256sum -- * >SHA256SUMS)
+  rm -rf artifacts
+  mv "$folder" artifacts
+  du --si --apparent-size artifacts/*
+}
