@@ -26,6 +26,7 @@ usage() {
                                 in their name; needs root on Debian, and installs podman
 ./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
                                 needs Node.js, and installs chromium
+./build.sh lint                 check the shell scripts and the workflows; installs shellcheck
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
@@ -169,6 +170,7 @@ test_machines() {
   [[ "$classes" != *ImageTests* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
     install_packages "to test the Compose file" podman-compose golang-github-containernetworking-plugin-dnsname aardvark-dns || say "the test of Compose will fail"
   package
+  # shellcheck disable=SC2013 # names of projects have no spaces
   for project in $(cut -d/ -f3 <<<"$classes" | sort -u); do
     build "tests/machines/$project"
     "tests/machines/$project/bin/$CONFIGURATION/net10.0/$project" ${1:+-class "*$1*"} </dev/null || failed=1
@@ -188,7 +190,25 @@ test_console() {
   need_etcd
   build src/Apps/Programs.slnf
   say "screenshots go to .cache/console-screenshots"
-  exec node --test --test-concurrency=1 --test-reporter=spec "${files[@]}"
+  local report="$CACHE/console.tap" status=0
+  node --test --test-concurrency=1 --test-reporter=spec --test-reporter-destination=stdout \
+    --test-reporter=tap --test-reporter-destination="$report" "${files[@]}" || status=$?
+  awk '/^# [a-z]+ [0-9]+$/ { n[$2] = $3 }
+    END { printf "%d passed, %d failed, %d skipped\n", n["pass"], n["fail"] + n["cancelled"], n["skipped"] + n["todo"] }' "$report"
+  return $status
+}
+
+# Every file that begins as a shell script does, also those that git does not have yet.
+lint() {
+  local scripts
+  need_program shellcheck "to check the shell scripts"
+  mapfile -t scripts < <(git grep --untracked -InE '^(#!.*[/ ](ba)?sh|# shellcheck shell=bash)$' | sed -n 's/:1:.*//p')
+  [ "${#scripts[@]}" != 0 ] || die "no scripts were found; 'lint' needs a git clone"
+  shellcheck "${scripts[@]}" || die "shellcheck found the faults above"
+  say "shellcheck found no fault in ${#scripts[@]} scripts"
+  need_actionlint || { say "the workflows were not checked: install actionlint or micromamba"; return; }
+  actionlint .github/workflows/*.yml || die "actionlint found the faults above"
+  say "actionlint found no fault in the workflows"
 }
 
 bench() {
@@ -208,6 +228,7 @@ case "${1:-help}" in
   test) shift; run_tests "$@" ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
+  lint) lint ;;
   simulate) shift; simulate "$@" ;;
   bench) shift; bench "$@" ;;
   build) build; fast_ctl ;;

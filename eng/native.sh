@@ -8,6 +8,7 @@
 ahead_of_time() {
   local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
   # The native compiler keeps most of what it allocates, so collecting often gains nothing.
+  # shellcheck disable=SC2034 # read by sdk
   local young_bytes=0x20000000
   need_linker
   sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)

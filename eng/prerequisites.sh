@@ -24,7 +24,8 @@ install_packages() {
     [[ "$answer" = [yY]* ]] || return 1
   fi
   say "installing $* ($purpose)"
-  if command -v apt-get >/dev/null 2>&1; then as_root apt-get update -qq && as_root apt-get install -y -qq --no-install-recommends "$@" >/dev/null
+  if command -v apt-get >/dev/null 2>&1; then
+    as_root apt-get update -qq && as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
   elif command -v dnf >/dev/null 2>&1; then as_root dnf install -y -q "$@"
   elif command -v brew >/dev/null 2>&1; then brew install "$@"
   else return 1
@@ -107,4 +108,11 @@ need_kubernetes() {
   say "fetching Kubernetes for the tests of its manifests"
   micromamba create -y -q -p "$CACHE/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >/dev/null ||
     say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
+}
+
+# Debian has no package of it; conda-forge has. Fails if it cannot be had.
+need_actionlint() {
+  PATH=$PATH:$CACHE/actionlint/bin
+  command -v actionlint >/dev/null 2>&1 && return
+  command -v micromamba >/dev/null 2>&1 && micromamba create -y -q -p "$CACHE/actionlint" -c conda-forge actionlint >/dev/null
 }

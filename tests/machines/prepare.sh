@@ -29,7 +29,6 @@ fi
 
 if ! podman image exists "$base"; then
   say "making $base"
-  # shellcheck disable=SC2016
   mirror=${2:-$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | sed -n 1p)}
   quietly debootstrap --variant=minbase "$suite" "$work/root" ${mirror:+"$mirror"}
   tar -C "$work/root" --exclude='./var/cache/apt/archives/*.deb' -c . | quietly podman import - "$base"
