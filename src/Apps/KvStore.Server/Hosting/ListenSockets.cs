@@ -86,6 +86,9 @@ internal sealed class ListenSockets(bool sharesPorts) : IDisposable
             _addresses.Add(ip);
         }
 
+        if (address is UnixDomainSocketEndPoint file)
+            SocketFiles.RemoveIfAbandoned(file);
+
         try
         {
             var socket = Make(address);
