@@ -26,6 +26,7 @@ usage() {
                                 in their name; needs root on Debian, and installs podman
 ./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
                                 needs Node.js, and installs chromium
+./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
 ./build.sh lint                 check the shell scripts and the workflows; installs shellcheck
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
@@ -35,6 +36,8 @@ usage() {
                                 `bench top` measures what the recording for `kvctl top` costs
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
+./build.sh package arm64        on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
+                                installs a cross compiler and qemu-user
 ./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
 ./build.sh pack                 make only the NuGet packages, in .cache/packages
 ./build.sh version              print the version of this commit
@@ -104,7 +107,7 @@ Talk to it from another terminal:
   $CTL put greeting hello
   $CTL get greeting
   $CTL watch greeting
-  etcdctl --endpoints 127.0.0.1:2379 get greeting     # any etcd v3 client works
+  etcdctl --endpoints 127.0.0.1:2379 get greeting     # or another etcd v3 client
 Ctrl-C stops it.
 
 TXT
@@ -228,13 +231,19 @@ case "${1:-help}" in
   test) shift; run_tests "$@" ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
+  test-arm64) need_program openssl "for the certificates"; package_arm64; exec tests/machines/arm64.sh artifacts/arm64 ;;
   lint) lint ;;
   simulate) shift; simulate "$@" ;;
   bench) shift; bench "$@" ;;
   build) build; fast_ctl ;;
   publish) publish ;;
   pack) pack ;;
-  package) package ;;
+  package)
+    case "${*:2}" in
+      '') package ;;
+      arm64) package_arm64 ;;
+      *) die "give 'package' or 'package arm64', not 'package ${*:2}'" ;;
+    esac ;;
   version) version ;;
   help | -h | --help) usage ;;
   *) usage >&2; exit 2 ;;

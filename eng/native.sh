@@ -1,5 +1,13 @@
 # shellcheck shell=bash
-# Part of build.sh: compiles kvstore and kvctl ahead of time for this machine (ADR 0021).
+# Part of build.sh: compiles kvstore and kvctl ahead of time (ADR 0021).
+
+# A build must have made the libraries, and had the analyzers look at the code.
+# $1 = project, $2 = Native or ReadyToRun, $3 = folder, the rest = further options
+compile_ahead() {
+  # The native compiler keeps most of what it allocates, so collecting often gains nothing.
+  young_bytes=0x20000000 sdk publish "src/Apps/$1" "-p:HandOut=$2" "-p:NativeDebugSymbols=$SYMBOLS" -p:BuildProjectReferences=false \
+    -p:RunAnalyzers=false -o "$3" "${@:4}"
+}
 
 # Publishes a program compiled ahead of time, if the folder does not hold this build of it: FOLDER.made has the checksum of all that it was made of
 # and with, and is younger than they are. Native code where there are a linker and the compiler's package; else what .NET's own runtime completes,
@@ -7,17 +15,13 @@
 # $1 = project, $2 = its name, $3 = folder
 ahead_of_time() {
   local built="src/Apps/$1/bin/$CONFIGURATION/net10.0" sum way log
-  # The native compiler keeps most of what it allocates, so collecting often gains nothing.
-  # shellcheck disable=SC2034 # read by sdk
-  local young_bytes=0x20000000
   need_linker
   sum=$({ echo "$SYMBOLS"; cat "$built"/*.dll "$built"/*.so "$built"/*.json src/Apps/AheadOfTime.props "src/Apps/$1/$1.csproj"; cat eng/hot-functions.txt; command -v clang gcc; } | sha256sum)
   if [ -x "$3/$2" ] && [ "$(cat "$3.made" 2>/dev/null)" = "$sum" ]; then touch "$3.made"; return; fi
   for way in Native ReadyToRun; do
     rm -rf "$3" "$3.made"
     log="$3.$way.log"
-    # The build before it has made the libraries and had the analyzers look at the code.
-    if sdk publish "src/Apps/$1" "-p:HandOut=$way" "-p:NativeDebugSymbols=$SYMBOLS" -p:BuildProjectReferences=false -p:RunAnalyzers=false -o "$3" >"$log" 2>&1; then
+    if compile_ahead "$1" "$way" "$3" >"$log" 2>&1; then
       printf '%s\n' "$sum" >"$3.made"
       return
     fi

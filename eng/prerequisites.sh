@@ -57,18 +57,32 @@ unpack_debian() {
   rm -rf "$work"
 }
 
-# etcd 3.5 lives in Debian's unstable suite: a private source list and state folder reach it and leave the machine's own
-# package lists alone.
+# Prints the address and the suite of each of Debian's archives that this machine uses.
+debian_archives() {
+  local ask=(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Created-By: Packages' 'Origin: Debian')
+  [ -n "$("${ask[@]}" 2>/dev/null)" ] || as_root apt-get update -qq >&2
+  "${ask[@]}" | uniq
+}
+
+# Prints the options for an apt with lists of its own, which leaves those of the machine alone. It takes no package as installed.
+# $1 = a folder for its state; standard input has an address and a suite on each line
+private_apt() {
+  local state=$1
+  mkdir -p "$state/state/lists/partial" "$state/cache/archives/partial"
+  sed 's|.*|deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] & main|' >"$state/sources.list"
+  : >"$state/status"
+  printf -- '-o %s ' "Dir::Etc::sourcelist=$state/sources.list" Dir::Etc::sourceparts=- "Dir::State=$state/state" \
+    "Dir::Cache=$state/cache" "Dir::State::status=$state/status" APT::Sandbox::User=root
+}
+
+# etcd 3.5 is in Debian's unstable suite.
 need_etcd() {
   [ -x "$CACHE/etcd/usr/bin/etcd" ] && return
-  command -v apt-get >/dev/null 2>&1 || die "the tests that compare with etcd need its binaries: put etcd and etcdctl 3.5 into $CACHE/etcd/usr/bin"
+  local state="$CACHE/apt" uri='' options
+  ! command -v apt-get >/dev/null 2>&1 || uri=$(debian_archives | sed -n '1s/ .*//p')
+  [ -n "$uri" ] || die "the tests that compare with etcd need its binaries: put etcd and etcdctl 3.5 into $CACHE/etcd/usr/bin"
   say "fetching etcd for the comparison tests"
-  local state="$CACHE/apt" uri
-  [ -n "$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 2>/dev/null | head -1)" ] || as_root apt-get update -qq
-  uri=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -1)
-  mkdir -p "$state/state/lists/partial" "$state/cache/archives/partial"
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $uri sid main" > "$state/sid.list"
-  local options="-o Dir::Etc::sourcelist=$state/sid.list -o Dir::Etc::sourceparts=- -o Dir::State=$state/state -o Dir::Cache=$state/cache -o Dir::State::status=/var/lib/dpkg/status -o APT::Sandbox::User=root"
+  options=$(private_apt "$state" <<<"$uri sid")
   # shellcheck disable=SC2086
   apt-get -qq $options update
   unpack_debian "$CACHE/etcd" "$options" etcd-server etcd-client || die "etcd-server and etcd-client could not be downloaded"
@@ -115,4 +129,32 @@ need_actionlint() {
   PATH=$PATH:$CACHE/actionlint/bin
   command -v actionlint >/dev/null 2>&1 && return
   command -v micromamba >/dev/null 2>&1 && micromamba create -y -q -p "$CACHE/actionlint" -c conda-forge actionlint >/dev/null
+}
+
+need_arm64_tools() {
+  hash aarch64-linux-gnu-gcc qemu-aarch64 2>/dev/null && [ -e /usr/aarch64-linux-gnu/lib/crt1.o ] && return
+  local packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user)
+  install_packages "to link and run programs for arm64" "${packages[@]}" || die "install ${packages[*]}, then run this command again"
+}
+
+# Unpacks into $1 the arm64 packages that the image takes files from, in this machine's release of Debian. None of their scripts runs.
+# The folder gets enough of dpkg's database for `dpkg-query --root`.
+need_arm64_system() {
+  local root=$1 state="$1.apt" options package
+  say "fetching Debian's libraries for arm64"
+  rm -rf "$root" "$state"
+  options="$(debian_archives | private_apt "$state") -o APT::Architecture=arm64 -o APT::Architectures=arm64"
+  [ -s "$state/sources.list" ] || die "the files for arm64 are made on Debian, whose archive has both processors"
+  # shellcheck disable=SC2086
+  apt-get -qq $options update &&
+    apt-get -qq $options install --download-only --no-install-recommends ca-certificates coreutils dash libgcc-s1 libssl3 tar >/dev/null ||
+    die "Debian's packages for arm64 could not be downloaded"
+  mkdir -p "$root"/{usr/{bin,lib},var/lib/dpkg/info}
+  ln -s usr/{bin,lib} "$root"
+  for package in "$state"/cache/archives/*.deb; do
+    dpkg-deb --fsys-tarfile "$package" | tar -xv --keep-directory-symlink -C "$root" |
+      sed 's|^\.||; s|/$||; /^$/d' >"$root/var/lib/dpkg/info/$(dpkg-deb --field "$package" Package).list"
+    { dpkg-deb --field "$package"; printf 'Status: install ok installed\n\n'; } >>"$root/var/lib/dpkg/status"
+  done
+  rm -rf "$state"
 }

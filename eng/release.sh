@@ -33,25 +33,54 @@ pack() {
 
 # artifacts/ is replaced only when all of the release is made.
 package() {
-  local folder="$CACHE/artifacts" kinds=(archive bill) kind release
+  local folder="$CACHE/artifacts" kinds=(archive bill)
   [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
   if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
-  need_program jq "to write the image and the bill of materials"
-  release=$(version)
-  # A commit during the build must not give the files different versions.
-  local -x KVSTORE_VERSION=$release
-  [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $release does not show"
+  local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
+  begin_release
   publish
   [ ! -e "$CACHE/publish/kvstore.dll" ] && [ ! -e "$CACHE/publish/kvctl.dll" ] || die "a release needs native programs; .cache/*.Native.log say why there are none"
   pack >/dev/null
   rm -rf "$folder"
   cp -r "$CACHE/packages" "$folder"
-  for kind in "${kinds[@]}"; do
+  make_files "$CACHE/publish" "$folder" artifacts "${kinds[@]}"
+}
+
+# The files for arm64 have a folder of their own, so that a pattern such as kvstore_*.deb finds one file in each.
+package_arm64() {
+  local work="$CACHE/arm64" project
+  [ "$(uname -sm)" = "Linux x86_64" ] && [ -e /etc/debian_version ] ||
+    die "'package arm64' needs Debian on x64; on an arm64 machine, run './build.sh package'"
+  local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
+  begin_release
+  need_arm64_tools
+  need_arm64_system "$work/system"
+  build src/Apps/Programs.slnf
+  say "compiling kvstore and kvctl for arm64: a few minutes if they have changed"
+  rm -rf "$work"/{programs,artifacts}
+  for project in KvStore.Server KvStore.Ctl; do
+    compile_ahead "$project" Native "$work/programs" -p:HandOutFor=linux-arm64 >&2 || die "$project could not be compiled for arm64"
+  done
+  mkdir -p "$work/artifacts" artifacts
+  ARM64_SYSTEM="$work/system" make_files "$work/programs" "$work/artifacts" artifacts/arm64 archive bill deb image
+}
+
+# Sets the caller's KVSTORE_VERSION: a commit during the build must not give the files different versions.
+begin_release() {
+  need_program jq "to write the image and the bill of materials"
+  KVSTORE_VERSION=$(version)
+  [ -z "$(git status --porcelain 2>/dev/null)" ] || say "the checkout has uncommitted changes, which the version $KVSTORE_VERSION does not show"
+}
+
+# $1 = the folder with the programs, $2 = a folder to write into, $3 = its name when it is complete, the rest = kinds of files
+make_files() {
+  local programs=$1 folder=$2 result=$3 kind; shift 3
+  for kind in "$@"; do
     say "running deploy/package/make-$kind.sh"
-    "deploy/package/make-$kind.sh" "$CACHE/publish" "$release" "$folder" >/dev/null
+    "deploy/package/make-$kind.sh" "$programs" "$KVSTORE_VERSION" "$folder" >/dev/null
   done
   (cd "$folder" && sha256sum -- * >SHA256SUMS)
-  rm -rf artifacts
-  mv "$folder" artifacts
-  du --si --apparent-size artifacts/*
+  rm -rf "$result"
+  mv "$folder" "$result"
+  du --si --apparent-size "$result"/*
 }

@@ -5,9 +5,11 @@
 set -euo pipefail
 [ $# = 3 ] || { echo "usage: make-archive.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
 programs=$1 version=$2 folder=$3
+here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/target.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-name="kvstore-$version-linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')"
-"$(dirname "${BASH_SOURCE[0]}")/make-tree.sh" "$programs" "$version" "$work/$name" /usr/local
+name="kvstore-$version-linux-$(sed 's/x86_64/x64/; s/aarch64/arm64/' <<<"$processor")"
+"$here/make-tree.sh" "$programs" "$version" "$work/$name" /usr/local
 tar -C "$work" --sort=name --owner=0 --group=0 -czf "$folder/$name.tar.gz" "$name"

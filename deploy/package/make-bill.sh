@@ -6,6 +6,7 @@ set -euo pipefail
 [ $# = 3 ] || { echo "usage: make-bill.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
 programs=$(realpath "$1") version=$2 folder=$(realpath "$3")
 cd "$(dirname "${BASH_SOURCE[0]}")"
+. ./target.sh
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -20,8 +21,9 @@ dotnet msbuild ../../src/Apps/KvStore.Server -getProperty:BundledNETCoreAppPacka
   ("Microsoft.NETCore.App", "Microsoft.AspNetCore.App") as $name
   | {type: "framework", $name, version: ., purl: "pkg:nuget/\($name)@\(.)", licenses: [{license: {id: "MIT"}}]}' >"$work/more"
 if [ -e /etc/debian_version ]; then
-  ./system-files.sh "$programs" packages | xargs dpkg-query --show | jq -R --arg system "$(sed -n 's/^ID=//p' /etc/os-release)" '
+  ./system-files.sh "$programs" packages | while read -r package; do query_packages --show "$package"; done |
+    jq -R --arg system "$(sed -n 's/^ID=//p' /etc/os-release)" '
     split("\t") | {type: "library", name: (.[0] | sub(":.*"; "")), version: .[1], description: "Only in the image."}
     | .purl = "pkg:deb/\($system)/\(.name)@\(.version | @uri)"' >>"$work/more"
 fi
-jq --slurpfile more "$work/more" '.components += $more' "$work/bom.json" >"$folder/kvstore-$version.cdx.json"
+jq --slurpfile more "$work/more" '.components += $more' "$work/bom.json" >"$folder/kvstore-$version$suffix.cdx.json"

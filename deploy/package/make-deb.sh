@@ -8,6 +8,7 @@ set -euo pipefail
 [ $# = 3 ] || { echo "usage: make-deb.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
 programs=$1 version=$2 folder=$3
 here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/target.sh"
 dpkg --validate-version -- "$version"
 umask 022
 work=$(mktemp -d)
@@ -17,7 +18,7 @@ chmod 755 "$work"
 "$here/make-tree.sh" "$programs" "$version" "$work/usr" /usr
 mv "$work/usr/share/doc/kvstore/LICENSE" "$work/usr/share/doc/kvstore/copyright"
 
-architecture=$(dpkg --print-architecture)
+architecture=$(debian_architecture)
 # The newest symbol that the programs use depends on the machine that linked them.
 glibc=$(objdump -p "$programs"/{kvstore,kvctl,*.so} | grep -oP 'GLIBC_\K[0-9.]+' | sort -V | tail -1)
 mkdir -p "$work/DEBIAN" "$folder"

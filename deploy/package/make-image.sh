@@ -3,12 +3,13 @@
 #
 #   make-image.sh PROGRAMS VERSION FOLDER
 #
-# The image has one layer: the programs, and the libraries of this machine that they were linked with. image.json has its settings.
+# The image has one layer: the programs, and the libraries of the system that they are for (target.sh). image.json has its settings.
 set -euo pipefail
 shopt -s inherit_errexit
 [ $# = 3 ] || { echo "usage: make-image.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
 programs=$1 version=$2 folder=$3
 here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/target.sh"
 readonly USER_ID=10379
 umask 022
 work=$(mktemp -d)
@@ -18,15 +19,15 @@ root=$work/root image=$work/image
 add_system() {
   local package
   mkdir -p "$root"/{etc/ssl/certs,usr/lib/ssl,var/lib/dpkg/status.d,tmp}
-  "$here/system-files.sh" "$programs" files | xargs -I {} install -D {} "$root{}"
+  "$here/system-files.sh" "$programs" files | xargs -I {} install -D "$system{}" "$root{}"
   # Scanners for vulnerabilities read os-release and status.d.
   cp -L /etc/os-release "$root/etc/"
   "$here/system-files.sh" "$programs" packages | while read -r package; do
-    dpkg-query --status "$package" >"$root/var/lib/dpkg/status.d/${package%:*}"
-    install -D -m 644 {,"$root"}"/usr/share/doc/${package%:*}/copyright"
+    query_packages --status "$package" >"$root/var/lib/dpkg/status.d/${package%:*}"
+    install -D -m 644 {"$system","$root"}"/usr/share/doc/${package%:*}/copyright"
   done
   # Only the public CAs: this machine's own bundle may have private ones.
-  awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
+  awk 1 "$system"/usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
   ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
   ln -s /etc/ssl/certs "$root/usr/lib/ssl/certs"
   printf '%s\n' root:x:0:0::/:/bin/sh "kvstore:x:$USER_ID:$USER_ID::/var/lib/kvstore:/bin/sh" >"$root/etc/passwd"
@@ -65,7 +66,7 @@ write_layout() {
   local layer config manifest type=application/vnd.docker.distribution.manifest.v2+json
   mkdir -p "$image/blobs/sha256"
   layer=$(gzip -n <"$work/layer" | blob application/vnd.docker.image.rootfs.diff.tar.gzip)
-  config=$(jq -c --arg version "$version" --arg architecture "$(dpkg --print-architecture)" --arg layer "$(digest "$work/layer")" '
+  config=$(jq -c --arg version "$version" --arg architecture "$(debian_architecture)" --arg layer "$(digest "$work/layer")" '
     (now | todate) as $created
     | {$created, $architecture, os: "linux", config: (.Labels["org.opencontainers.image.version"] = $version),
        rootfs: {type: "layers", diff_ids: ["sha256:\($layer)"]}, history: [{$created, created_by: "make-image.sh"}]}' "$here/image.json" |
@@ -83,4 +84,4 @@ add_system
 add_programs
 write_layer
 write_layout
-tar -C "$image" --owner=0 --group=0 -cf "$folder/kvstore-$version.oci.tar" oci-layout index.json manifest.json blobs
+tar -C "$image" --owner=0 --group=0 -cf "$folder/kvstore-$version$suffix.oci.tar" oci-layout index.json manifest.json blobs

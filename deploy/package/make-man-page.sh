@@ -5,9 +5,11 @@
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: make-man-page.sh PROGRAM VERSION" >&2; exit 2; }
 program=$1 version=$2 name=${1##*/}
+here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/target.sh"
 
 # Escapes the characters that roff would interpret or replace.
-help() { "$program" "$@" | sed -e 's/\\/\\e/g; s/-/\\-/g; s/`/\\(ga/g' -e "s/'/\\\\(aq/g"; }
+help() { "${emulator[@]}" "$program" "$@" | sed -e 's/\\/\\e/g; s/-/\\-/g; s/`/\\(ga/g' -e "s/'/\\\\(aq/g"; }
 
 # The help has headings that end in a colon, terms indented by two spaces, and their texts indented by four.
 kvstore_page() {

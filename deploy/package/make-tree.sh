@@ -7,7 +7,9 @@
 set -euo pipefail
 [ $# = 4 ] || { echo "usage: make-tree.sh PROGRAMS VERSION FOLDER PREFIX" >&2; exit 2; }
 programs=$1 version=$2 tree=$3 prefix=$4
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/target.sh"
+root=$(cd "$here/../.." && pwd)
 
 mkdir -p "$tree"/{bin,lib/{kvstore,systemd/system}} \
   "$tree"/share/{man/man1,doc/kvstore,kvstore,bash-completion/completions,fish/vendor_completions.d}
@@ -33,7 +35,7 @@ cp -r "$root/LICENSE" "$root"/docs/* "$tree/share/doc/kvstore/"
 
 if [ "$prefix" = /usr ]; then zsh=vendor-completions; else zsh=site-functions; fi
 mkdir -p "$tree/share/zsh/$zsh"
-"$programs/kvctl" completion zsh >"$tree/share/zsh/$zsh/_kvctl"
-"$programs/kvctl" completion bash >"$tree/share/bash-completion/completions/kvctl"
-"$programs/kvctl" completion fish >"$tree/share/fish/vendor_completions.d/kvctl.fish"
+"${emulator[@]}" "$programs/kvctl" completion zsh >"$tree/share/zsh/$zsh/_kvctl"
+"${emulator[@]}" "$programs/kvctl" completion bash >"$tree/share/bash-completion/completions/kvctl"
+"${emulator[@]}" "$programs/kvctl" completion fish >"$tree/share/fish/vendor_completions.d/kvctl.fish"
 chmod -R u=rwX,go=rX "$tree"
