@@ -1,0 +1,13 @@
+# The jobs run in a container with Debian 12, gcc, git and Node.js: build.sh takes etcd and the arm64 libraries from Debian's archive,
+# and a release that is made there runs on glibc 2.34. build.sh installs all else but the SDK.
+name: Set up
+description: Installs the .NET SDK, and lets git read the checkout.
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-dotnet@v5
+      with:
+        global-json-file: global.json
+    # The checkout belongs to another user than the container's. Without git, the version would not count the commits.
+    - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      shell: bash

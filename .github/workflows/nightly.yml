@@ -1,0 +1,70 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  simulator:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: node:22-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: ./build.sh simulate --swarm 1800
+
+  console:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: node:22-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: ./build.sh test-console
+
+  arm64:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: node:22-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: ./build.sh test-arm64
+
+  machines:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:22-bookworm
+      options: --init --privileged
+      # podman's overlay file system cannot lie on that of the job's container.
+      volumes:
+        - /var/lib/containers
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - uses: mamba-org/setup-micromamba@v2
+      - run: ./build.sh test-machines

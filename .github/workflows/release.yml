@@ -1,0 +1,52 @@
+# A tag vVERSION publishes that commit as release VERSION. `./build.sh version` prints the number to use.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+
+permissions:
+  contents: read
+
+jobs:
+  package:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: node:22-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: test "v$(./build.sh version)" = "$GITHUB_REF_NAME"
+      - run: ./build.sh test
+      - run: ./build.sh package
+      - run: ./build.sh test-arm64
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: artifacts
+
+  # Only this job may write, and it runs no code of the repository.
+  publish:
+    needs: package
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      id-token: write
+      attestations: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - name: Put the files of both processors side by side
+        run: cat arm64/SHA256SUMS >>SHA256SUMS && mv arm64/kvstore* . && rm -r arm64 && sha256sum --check SHA256SUMS
+      - uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
