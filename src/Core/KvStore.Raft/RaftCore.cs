@@ -71,6 +71,18 @@ public sealed class RaftCore
 
     public Membership Membership { get; private set; }
 
+    /// <summary>This member's own fitness. Set it before <see cref="Tick"/>.</summary>
+    public Fitness Fitness { get; set; }
+
+    /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
+    public bool IsPersisting => Log.Tail.HasOutstanding;
+
+    /// <summary>On a leader: the number of its latest round of heartbeats, and of the latest one that a quorum has answered.</summary>
+    public (ulong Sent, ulong Answered) HeartbeatRounds => _leader.Rounds;
+
+    /// <summary>On a leader: the best voter to lead next, which answers and is not sick. None if there is no such voter.</summary>
+    public MemberId Successor => Role == RaftRole.Leader && _leader.Successor is { } peer ? peer.Member : MemberId.None;
+
     public bool IsTransferring => !_leader.Transferee.IsNone || (Role == RaftRole.Leader && IsLeaving);
 
     /// <summary>
@@ -100,8 +112,9 @@ public sealed class RaftCore
     /// <summary>A snapshot that was accepted but is not installed yet.</summary>
     internal SnapshotMetadata? Installing { get; private set; }
 
-    /// <summary>True if this member is a voter, with no committed membership change left to apply and no snapshot about to replace its log.</summary>
-    internal bool MayCampaign => Membership.IsVoter(Self) && Installing is null && Quarantine is null && !HasUnappliedMembership();
+    /// <summary>True if this member is a voter and not sick, with no committed membership change to apply and no snapshot to install.</summary>
+    internal bool MayCampaign => Membership.IsVoter(Self) && Fitness != Fitness.Sick && Installing is null && Quarantine is null
+        && Log.LastMembershipWithin(Log.Applied, Log.Committed) is null;
 
     /// <summary>Call this once per tick.</summary>
     public void Tick()
@@ -133,6 +146,10 @@ public sealed class RaftCore
     /// <summary>Proposes a command. If <paramref name="leaderOnly"/> is true, it is not forwarded, because only a leader may propose it (R15).</summary>
     public ProposeResult Propose(ReadOnlyMemory<byte> command, bool leaderOnly = false) =>
         Quarantine is null ? _role.Propose(LogEntryKind.Command, command, leaderOnly) : ProposeResult.NoLeader;
+
+    /// <summary>Forwards a command that only the leader of this term may append (RAFT-21). Only on a follower.</summary>
+    public ProposeResult ForwardInTerm(ReadOnlyMemory<byte> command) =>
+        Quarantine is null && Role == RaftRole.Follower ? _follower.ForwardInTerm(command) : ProposeResult.NoLeader;
 
     /// <summary>Proposes a membership change. <paramref name="data"/> is its encoding, empty only for <see cref="MembershipChange.LeaveJoint"/>.</summary>
     public ProposeResult ProposeMembership(MembershipChange change, ReadOnlyMemory<byte> data)
@@ -233,9 +250,6 @@ public sealed class RaftCore
         TellLeader(snapshot.Index);
     }
 
-    /// <summary>Reports that the accepted snapshot could not be installed; nothing has changed.</summary>
-    public void SnapshotAbandoned() => Installing = null;
-
     /// <summary>Reports whether a snapshot requested in a Ready was delivered, and its <paramref name="index"/>.</summary>
     public void SnapshotSendFinished(MemberId to, LogIndex index, bool delivered)
     {
@@ -275,7 +289,7 @@ public sealed class RaftCore
         foreach (var peer in _leader.Peers)
         {
             destination.Add(new PeerStatus(
-                peer.Member, peer.IsLearner, peer.State, peer.Match, peer.Next, peer.IsAlive, peer.Inflights.Count, peer.Inflights.Bytes));
+                peer.Member, peer.IsLearner, peer.State, peer.Match, peer.Next, peer.IsWorking, peer.Inflights.Count, peer.Inflights.Bytes));
         }
     }
 
@@ -316,6 +330,16 @@ public sealed class RaftCore
         SetLeader(from);
         HearLeader();
         return true;
+    }
+
+    /// <summary>
+    /// Advances the election timer, and returns true if it has run out. A slow member waits <paramref name="ticksIfSlow"/> longer. The
+    /// time in which it was sick does not count for these, so it does not disturb an election that began meanwhile (RAFT-19).
+    /// </summary>
+    internal bool TickElectionTimer(int ticksIfSlow)
+    {
+        ElectionElapsed = Fitness == Fitness.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
+        return ElectionElapsed >= ElectionTimeout + (Fitness == Fitness.Fit ? 0 : ticksIfSlow);
     }
 
     /// <summary>
@@ -502,17 +526,6 @@ public sealed class RaftCore
             Log.CommitTo(index);
     }
 
-    private bool HasUnappliedMembership()
-    {
-        for (var index = Log.Applied.Next; index <= Log.Committed; index = index.Next)
-        {
-            if (Log[index].Kind == LogEntryKind.Membership)
-                return true;
-        }
-
-        return false;
-    }
-
     /// <summary>True if the log already contains everything in the snapshot. The leader then gets an answer.</summary>
     private bool IsInLog(in SnapshotMetadata snapshot)
     {
@@ -538,21 +551,6 @@ public sealed class RaftCore
         return true;
     }
 
-    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log has the later
-    // change knows that the earlier one is committed, even if a crash prevented it from recording this. Otherwise it could stand
-    // for election with a membership that is two changes old, whose majorities may not overlap with the current ones.
-    private LogIndex CommittedByMembership()
-    {
-        LogIndex last = default, beforeLast = default;
-        for (var index = Log.FirstIndex; index <= Log.LastIndex; index = index.Next)
-        {
-            if (Log[index].Kind == LogEntryKind.Membership)
-                (last, beforeLast) = (index, last);
-        }
-
-        return beforeLast;
-    }
-
     private void Restore(RaftState restored)
     {
         // A founding member starts with log entries that make it a member, or after a first entry that all founding members have.
@@ -561,7 +559,7 @@ public sealed class RaftCore
             "a membership comes from the start of the log or from entries that were applied");
         Check.That(restored.Applied >= Log.StartIndex, "the state machine has applied all entries removed from the log");
         // The store may have been flushed after the last hard state (R11). All entries that it applied were committed.
-        var known = LogIndex.Max(LogIndex.Max(restored.HardState.Commit, restored.Applied), CommittedByMembership());
+        var known = LogIndex.Max(LogIndex.Max(restored.HardState.Commit, restored.Applied), Log.CommittedByMembership());
         Log.Tail.RestoreCommit(LogIndex.Max(restored.HardState.Commit, Log.StartIndex));
         Log.Restore(LogIndex.Max(LogIndex.Min(known, Log.LastIndex), Log.StartIndex), LogIndex.Min(restored.Applied, Log.LastIndex));
         if (Log.LastTerm > Term)

@@ -36,6 +36,10 @@ public readonly record struct RaftMessage
 
     public MemberId Target { get; init; }
 
+    public Fitness Fitness { get; init; }
+
+    public bool IsFull { get; init; }
+
     /// <summary>True if the message may be sent only after the state that it reports is on disk.</summary>
     public bool PromisesDurability => Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse;
 
@@ -81,7 +85,9 @@ public enum RaftMessageKind : byte
     /// <summary>Commit is never above the index that the peer has acknowledged. Token identifies the round.</summary>
     Heartbeat = 7,
 
-    /// <summary>Token is copied from the heartbeat; Commit is the sender's commit index.</summary>
+    /// <summary>
+    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Fitness its own. IsFull: it accepts no appends now.
+    /// </summary>
     HeartbeatResponse = 8,
 
     /// <summary>The leader transfers its leadership: the receiver stands for election at once if its log reaches Index.</summary>
@@ -89,6 +95,7 @@ public enum RaftMessageKind : byte
 
     /// <summary>
     /// Entries (kind and data) that a follower forwards to the leader. It has no term, because the follower does not insist on a certain leader (R15).
+    /// If LogTerm is set, it does insist: only the leader of that term may append the commands (RAFT-21).
     /// </summary>
     Propose = 10,
 

@@ -43,6 +43,18 @@ public sealed record RaftOptions
     /// <summary>Bytes of entries that are handed out but not yet reported as applied. Limits one batch of the state machine.</summary>
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 
+    /// <summary>
+    /// Bytes of committed entries that are not applied. Above it, a follower accepts no entries (RAFT-20), and a sick leader no proposals.
+    /// Eight batches of the state machine, so that a member that keeps up never reaches it.
+    /// </summary>
+    public long BacklogBytesMax { get; init; } = 64L << 20;
+
+    /// <summary>
+    /// Readies that wait for the disk. Above it, a follower accepts no appends: even an empty one needs an answer, which waits in memory.
+    /// Eight times <see cref="InflightMessagesMax"/>, so only a disk that hangs reaches it.
+    /// </summary>
+    public int UnpersistedReadiesMax { get; init; } = 4_096;
+
     /// <summary>Reads on this member that wait for the leader's confirmation; further reads are refused. A guess: ten times the calls of a busy member.</summary>
     public int PendingReadsMax { get; init; } = 1 << 17;
 
@@ -58,7 +70,7 @@ public sealed record RaftOptions
         Check.That(HeartbeatTicks > 0 && ElectionTicksMin > HeartbeatTicks, "the election timeout is longer than a heartbeat");
         Check.That(ElectionTicksMax >= ElectionTicksMin, "the bounds of the election timeout are in order");
         Check.That(InflightMessagesMax > 0 && InflightBytesMax > 0 && AppendBytesMax > 0, "the limits of replication are positive");
-        Check.That(UncommittedBytesMax > 0 && ApplyBatchBytesMax > 0, "the limits in bytes are positive");
+        Check.That(UncommittedBytesMax > 0 && ApplyBatchBytesMax > 0 && BacklogBytesMax > 0, "the limits in bytes are positive");
         Check.That(PendingReadsMax > 0 && ReadRoundsMax > 0 && ReadRetryTicks > 0, "the limits of reads are positive");
     }
 }

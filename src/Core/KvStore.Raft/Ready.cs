@@ -58,7 +58,7 @@ public sealed class Ready
     /// <summary>Reads that get no answer because the leader changed. The caller may retry them.</summary>
     public IReadOnlyList<ulong> ReadsRefused => RefusedList;
 
-    /// <summary>An accepted snapshot that must replace the state machine and the log. Report it to SnapshotInstalled or SnapshotAbandoned.</summary>
+    /// <summary>An accepted snapshot that must replace the state machine and the log. Report it to SnapshotInstalled.</summary>
     public SnapshotMetadata? SnapshotToInstall { get; internal set; }
 
     /// <summary>Peers that need a snapshot. Report each one once to SnapshotSendFinished.</summary>

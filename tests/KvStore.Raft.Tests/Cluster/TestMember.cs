@@ -150,12 +150,6 @@ internal sealed class TestMember
 
     public LogIndex FlushedIndex => _flushed.Index;
 
-    public void AbandonSnapshot()
-    {
-        ToInstall = null;
-        Core.SnapshotAbandoned();
-    }
-
     public void Compact(LogIndex upTo)
     {
         // The log is cut only below what the store has on disk (N-1).

@@ -258,12 +258,6 @@ internal sealed class FuzzedCluster
     {
         if (member.ToInstall is not { } snapshot)
             return;
-        if (_prng.Chance(1, 10))
-        {
-            member.AbandonSnapshot();
-            return;
-        }
-
         member.Install(_accepted[(member.Id, snapshot.Index)]);
         Counts.SnapshotsInstalled++;
     }

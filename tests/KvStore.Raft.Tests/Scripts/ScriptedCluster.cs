@@ -55,7 +55,6 @@ internal sealed class ScriptedCluster
             case "send-snapshot": SendSnapshot(command); break;
             case "offer-snapshot": OfferSnapshot(command); break;
             case "install": Install(command); break;
-            case "abandon-snapshot": AbandonSnapshot(command); break;
             case "restart": Member(command).Restart((int)command.Number("keep-writes", 0), command.Number("keep-store", 1) != 0); break;
             case "lose-log": Member(command).LoseLogAfter(new LogIndex(command.Number(1))); Member(command).Restart(); break;
             case "status": Status(command); break;
@@ -351,8 +350,6 @@ internal sealed class ScriptedCluster
             throw new ScriptException("no snapshot waits at " + member.Id);
         member.Install(_snapshots[(member.Id, snapshot.Index)]);
     }
-
-    private void AbandonSnapshot(ScriptCommand command) => Member(command).AbandonSnapshot();
 
     private void Status(ScriptCommand command)
     {

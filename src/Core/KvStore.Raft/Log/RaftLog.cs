@@ -39,6 +39,9 @@ internal sealed class RaftLog
     /// <summary>The cost of the entries that were handed out but are not applied yet.</summary>
     public long ApplyingBytes { get; private set; }
 
+    /// <summary>The cost of the entries that are committed but not applied yet.</summary>
+    public long BacklogBytes { get; private set; }
+
     public long Bytes { get; private set; }
 
     public UnstableTail Tail { get; }
@@ -57,6 +60,21 @@ internal sealed class RaftLog
         }
 
         return null;
+    }
+
+    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log has the later
+    // change knows that the earlier one is committed, even if a crash prevented it from recording this. Otherwise it could stand
+    // for election with a membership that is two changes old, whose majorities may not overlap with the current ones.
+    public LogIndex CommittedByMembership()
+    {
+        LogIndex last = default, beforeLast = default;
+        for (var index = FirstIndex; index <= LastIndex; index = index.Next)
+        {
+            if (this[index].Kind == LogEntryKind.Membership)
+                (last, beforeLast) = (index, last);
+        }
+
+        return beforeLast;
     }
 
     public Term? TermAt(LogIndex index)
@@ -150,6 +168,7 @@ internal sealed class RaftLog
         if (index <= Committed)
             return false;
         Check.That(index <= LastIndex, "the commit index is not above the last entry of the log");
+        BacklogBytes += CostBytes(Committed, index);
         Committed = index;
         return true;
     }
@@ -170,8 +189,9 @@ internal sealed class RaftLog
     public void AppliedTo(LogIndex index)
     {
         Check.That(index >= Applied && index <= Applying, "entries are applied in order, and only after they were handed out");
-        for (var i = Applied.Next; i <= index; i = i.Next)
-            ApplyingBytes -= this[i].CostBytes;
+        var bytes = CostBytes(Applied, index);
+        ApplyingBytes -= bytes;
+        BacklogBytes -= bytes;
         Applied = index;
     }
 
@@ -209,6 +229,7 @@ internal sealed class RaftLog
     {
         Committed = committed;
         Applied = Applying = applied;
+        BacklogBytes = CostBytes(applied, committed);
     }
 
     private void Reset(LogIndex index, Term term)
@@ -217,7 +238,15 @@ internal sealed class RaftLog
         Bytes = 0;
         StartIndex = LastIndex = Committed = Applying = Applied = index;
         StartTerm = LastTerm = term;
-        ApplyingBytes = 0;
+        ApplyingBytes = BacklogBytes = 0;
+    }
+
+    private long CostBytes(LogIndex after, LogIndex last)
+    {
+        long bytes = 0;
+        for (var index = after.Next; index <= last; index = index.Next)
+            bytes += this[index].CostBytes;
+        return bytes;
     }
 
     private LogChunk ChunkOf(LogIndex index)

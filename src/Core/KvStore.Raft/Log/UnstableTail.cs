@@ -19,6 +19,8 @@ internal sealed class UnstableTail(LogIndex last)
 
     public bool HasOutstanding => _outstanding.Count > 0;
 
+    public int OutstandingCount => _outstanding.Count;
+
     /// <summary>The term and vote of the last persisted Ready.</summary>
     public Term PersistedTerm { get; private set; }
 

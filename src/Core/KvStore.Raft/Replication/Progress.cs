@@ -15,9 +15,14 @@ namespace KvStore.Raft;
 /// </remarks>
 internal sealed class Progress(MemberId member, LogIndex next, Inflights inflights)
 {
+    /// <summary>Heartbeats are answered in every tick. A peer that was silent for longer may be frozen.</summary>
+    private const int SilentTicksMax = 3;
+
     private bool _probeSent;
     private bool _mustSend = true;
     private bool _wasActive;
+    private bool _isFull;
+    private int _silentTicks;
 
     public MemberId Member { get; } = member;
 
@@ -41,12 +46,20 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>True if the peer has sent a message since the check before the last one. Right after a check, a healthy peer may not have sent one yet.</summary>
     public bool IsAlive => IsActive || _wasActive;
 
+    /// <summary>The fitness that the peer has reported last. Members of older releases always seem fit.</summary>
+    public Fitness Fitness { get; private set; }
+
+    public bool IsWorking => IsAlive && Fitness != Fitness.Sick;
+
+    /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
+    public bool IsPrompt => IsWorking && _silentTicks <= SilentTicksMax;
+
     /// <summary>The latest heartbeat round that the peer has answered.</summary>
     public ulong RoundAnswered { get; private set; }
 
     public Inflights Inflights { get; } = inflights;
 
-    public bool IsPaused => State switch
+    public bool IsPaused => _isFull || State switch
     {
         ReplicationState.Probe => _probeSent,
         ReplicationState.Replicate => Inflights.IsFull,
@@ -68,7 +81,11 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         Next = LogIndex.Max(Next, Match.Next);
     }
 
-    public void Heard() => IsActive = true;
+    public void Heard() => (IsActive, _silentTicks) = (true, 0);
+
+    public void Tick() => _silentTicks = Math.Min(_silentTicks, SilentTicksMax) + 1;
+
+    public void Reported(Fitness fitness, bool isFull) => (Fitness, _isFull) = (fitness, isFull);
 
     public void QuorumChecked(bool isSelf)
     {
@@ -174,7 +191,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     }
 }
 
-/// <summary>The replication status of a peer, as the leader knows it.</summary>
+/// <summary>The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it answers.</summary>
 public readonly record struct PeerStatus(
     MemberId Member, bool IsLearner, ReplicationState State, LogIndex Match, LogIndex Next, bool RecentlyActive, int InflightMessages, long InflightBytes);
 

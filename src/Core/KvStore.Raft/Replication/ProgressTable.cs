@@ -62,6 +62,27 @@ internal sealed class ProgressTable(RaftOptions options)
         return Math.Min(latest, Reached(static progress => progress.RoundAnswered));
     }
 
+    /// <summary>True if the voters that can vote at once are a quorum: the fit and prompt peers, and this member if it says so.</summary>
+    public bool CanElectPromptly(bool withOwnVote)
+    {
+        var self = options.Self;
+        return Reached(progress => (progress.Member == self ? withOwnVote : progress is { IsPrompt: true, Fitness: Fitness.Fit }) ? 1UL : 0UL) > 0;
+    }
+
+    /// <summary>The best of the other working voters: a prompt one, then a fit one, then the one with the longest log. Null if there is none.</summary>
+    public Progress? Successor()
+    {
+        static (bool, bool, ulong) Rank(Progress peer) => (peer.IsPrompt, peer.Fitness == Fitness.Fit, peer.Match.Value);
+        Progress? best = null;
+        foreach (var peer in _all)
+        {
+            if (peer.Member != options.Self && !peer.IsLearner && peer.IsWorking && (best is null || Rank(peer).CompareTo(Rank(best)) > 0))
+                best = peer;
+        }
+
+        return best;
+    }
+
     /// <summary>True if a quorum has sent messages since the last call.</summary>
     public bool TakeQuorumActive()
     {

@@ -8,13 +8,20 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private readonly ForwardedReads _reads = new(core.Options, readEpoch);
     private readonly List<LogEntry> _proposals = [];
     private long _proposalBytes;
+    private bool _areProposalsOfTerm;
 
     public int PendingReads => _reads.Count;
 
+    /// <summary>RAFT-20. Both causes end without further entries, as soon as the disk and the state machine catch up.</summary>
+    private bool IsFull =>
+        core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax;
+
     public void Tick()
     {
-        core.ElectionElapsed++;
-        if (core.ElectionElapsed >= core.ElectionTimeout && !core.TryAnswerLate() && core.MayCampaign)
+        // Half a timeout is enough for a fit member to be first.
+        var hasRunOut = core.TickElectionTimer(ticksIfSlow: core.Options.ElectionTicksMin / 2);
+        var hasGivenWay = core.ElectionElapsed >= core.ElectionTimeout && core.TryAnswerLate();
+        if (hasRunOut && !hasGivenWay && core.MayCampaign)
             core.StartElection(force: false);
         else if (!core.Leader.IsNone && _reads.TryAskAgain(out var token))
             AskLeader(token);
@@ -60,6 +67,13 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         return ProposeResult.Forwarded;
     }
 
+    public ProposeResult ForwardInTerm(ReadOnlyMemory<byte> command)
+    {
+        var result = Propose(LogEntryKind.Command, command, leaderOnly: false);
+        _areProposalsOfTerm |= result == ProposeResult.Forwarded;
+        return result;
+    }
+
     public bool RequestRead(ulong context) => !core.Leader.IsNone && _reads.TryAdd(context);
 
     public bool TransferLeadership(MemberId to)
@@ -93,7 +107,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private void OnAppend(in RaftMessage message)
     {
         // A snapshot is about to replace this log, so nothing is appended. The leader gets an answer when the snapshot is installed.
-        if (core.Installing is not null)
+        // A full member tells the leader so with its answer to the next heartbeat.
+        if (core.Installing is not null || IsFull)
             return;
         if (message.Index <= core.Log.Committed && core.Log.TermAt(message.Index) is { } term && term != message.LogTerm)
         {
@@ -166,7 +181,10 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
             core.Log.CommitTo(message.Commit);
-        core.Send(core.To(message.From, RaftMessageKind.HeartbeatResponse) with { Token = message.Token, Commit = core.Log.Tail.PersistedCommit });
+        core.Send(core.To(message.From, RaftMessageKind.HeartbeatResponse) with
+        {
+            Token = message.Token, Commit = core.Log.Tail.PersistedCommit, Fitness = core.Fitness, IsFull = IsFull,
+        });
     }
 
     private void OnReadIndexResponse(in RaftMessage message)
@@ -184,8 +202,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         if (_proposals.Count == 0)
             return;
         var all = _proposals.ToArray();
+        var term = _areProposalsOfTerm ? core.Term : Term.Zero;
         _proposals.Clear();
-        _proposalBytes = 0;
+        (_proposalBytes, _areProposalsOfTerm) = (0, false);
         for (var start = 0; start < all.Length;)
         {
             var end = start;
@@ -193,7 +212,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
                 bytes += all[end].CostBytes;
             core.Send(new RaftMessage
             {
-                Kind = RaftMessageKind.Propose, From = core.Self, To = core.Leader, Entries = all.AsMemory(start, end - start),
+                Kind = RaftMessageKind.Propose, From = core.Self, To = core.Leader, LogTerm = term, Entries = all.AsMemory(start, end - start),
             });
             start = end;
         }

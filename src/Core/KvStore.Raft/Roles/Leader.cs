@@ -8,9 +8,15 @@ namespace KvStore.Raft;
 /// </summary>
 internal sealed class Leader(RaftCore core) : IRole
 {
+    /// <summary>A leader that works accepts this many times the backlog of a follower, so that a burst of large values is not refused.</summary>
+    private const int BacklogFactor = 4;
+
     private readonly ProgressTable _peers = new(core.Options);
     private readonly ReadIndexQueue _reads = new(core.Options);
     private int _heartbeatElapsed;
+
+    // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between two that fail.
+    private int _handOverPause;
 
     // A membership change may be proposed only when everything up to this index is applied (RAFT-12).
     private LogIndex _membershipPending;
@@ -30,12 +36,17 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public int PendingReads => _reads.Count;
 
+    public (ulong Sent, ulong Answered) Rounds => (_reads.LatestRound, _peers.QuorumRound(_reads.LatestRound));
+
+    public Progress? Successor => _peers.Successor();
+
     private bool HasCommittedInTerm => core.Log.TermAt(core.Log.Committed) == core.Term;
 
     public void Enter()
     {
         var log = core.Log;
         _heartbeatElapsed = 0;
+        _handOverPause = 0;
         Transferee = MemberId.None;
         _leavesAfter = null;
         _peers.Reset(core.Membership, log.LastIndex);
@@ -64,6 +75,9 @@ internal sealed class Leader(RaftCore core) : IRole
             AbortTransfer();
         }
 
+        HandOverIfSick();
+        foreach (var peer in _peers.All)
+            peer.Tick();
         if (_heartbeatElapsed >= core.Options.HeartbeatTicks)
             SendHeartbeats();
     }
@@ -109,6 +123,8 @@ internal sealed class Leader(RaftCore core) : IRole
         var cost = data.Length + LogEntry.OverheadBytes;
         if (UncommittedBytes > 0 && UncommittedBytes + cost > core.Options.UncommittedBytesMax)
             return ProposeResult.Overloaded;
+        if (core.Log.BacklogBytes > core.Options.BacklogBytesMax * (core.Fitness == Fitness.Sick ? 1 : BacklogFactor))
+            return ProposeResult.Overloaded;
         Append(kind, data);
         return ProposeResult.Accepted;
     }
@@ -122,7 +138,7 @@ internal sealed class Leader(RaftCore core) : IRole
         return _reads.LatestRound;
     }
 
-    public bool HasAnswered(MemberId member, ulong round) => _peers.Find(member) is { } peer && peer.RoundAnswered >= round;
+    public bool HasAnswered(MemberId member, ulong round) => _peers.Find(member) is { IsWorking: true } peer && peer.RoundAnswered >= round;
 
     public bool TransferLeadership(MemberId to)
     {
@@ -130,8 +146,8 @@ internal sealed class Leader(RaftCore core) : IRole
             return false;
         if (Transferee == to)
             return true;
-        // A member that does not answer or needs a snapshot would not catch up while proposals are refused (R13).
-        if (!Transferee.IsNone || !peer.IsAlive || peer.State == ReplicationState.Snapshot || peer.Match.Next < core.Log.FirstIndex)
+        // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused (R13).
+        if (!Transferee.IsNone || !peer.IsWorking || peer.State == ReplicationState.Snapshot || peer.Match.Next < core.Log.FirstIndex)
             return false;
         Transferee = to;
         core.ElectionElapsed = 0;
@@ -195,6 +211,18 @@ internal sealed class Leader(RaftCore core) : IRole
     public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) => _peers.Find(member)
         ?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
 
+    // RAFT-19. If the others are slow, too, an election would take long and gain nothing, so this member goes on leading.
+    private void HandOverIfSick()
+    {
+        if (_handOverPause > 0)
+            _handOverPause--;
+        if (core.Fitness != Fitness.Sick || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
+            return;
+        if (Successor is { IsPrompt: true, Fitness: Fitness.Fit } next && _peers.CanElectPromptly(withOwnVote: !core.IsPersisting)
+            && TransferLeadership(next.Member))
+            _handOverPause = core.Options.ElectionTicksMin * 3 / 2;
+    }
+
     private void Append(LogEntryKind kind, ReadOnlyMemory<byte> data)
     {
         var entry = new LogEntry(core.Term, core.Log.LastIndex.Next, kind, data);
@@ -206,6 +234,8 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void OnPropose(in RaftMessage message)
     {
+        if (message.LogTerm != Term.Zero && message.LogTerm != core.Term)
+            return;
         // A refused proposal is dropped. Forwarding guarantees nothing: the proposer waits for the applied entry or gives up.
         foreach (ref readonly var entry in message.Entries.Span)
             Propose(entry.Kind, entry.Data, leaderOnly: false);
@@ -234,6 +264,7 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         // The answer counts only if this leader sent that round in its current term. It then proves that the peer still follows (RAFT-9).
         var round = message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound ? message.Token.Sequence : 0;
+        peer.Reported(message.Fitness, message.IsFull);
         peer.HeartbeatAnswered(round, message.Commit, core.Log.LastIndex);
         AnswerReads();
         LeaveIfKnown();
@@ -248,7 +279,7 @@ internal sealed class Leader(RaftCore core) : IRole
         Progress? successor = null;
         foreach (var peer in _peers.All)
         {
-            if (!peer.IsLearner && peer.CommitKnown >= index && (successor is null || peer.Match > successor.Match))
+            if (!peer.IsLearner && peer.Fitness != Fitness.Sick && peer.CommitKnown >= index && (successor is null || peer.Match > successor.Match))
                 successor = peer;
         }
 
@@ -309,8 +340,8 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void NeedSnapshot(Progress peer)
     {
-        // A peer that does not answer would only keep a snapshot open.
-        if (!peer.IsAlive)
+        // A peer that does not answer or is sick would only keep a snapshot open.
+        if (!peer.IsWorking)
             return;
         core.Trace(TraceKind.PeerNeedsSnapshot, peer.Member.Value, peer.Next.Value);
         peer.SnapshotNeeded();
