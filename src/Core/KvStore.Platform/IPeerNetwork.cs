@@ -21,6 +21,9 @@ public interface IPeerNetwork
     /// </summary>
     int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 
+    /// <summary>What a member has said that it understands, when it last connected. Nothing, if it has not been heard from.</summary>
+    PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
+
     /// <summary>Adds a member, or changes its peer URLs.</summary>
     void SetPeer(MemberId member, IReadOnlyList<string> urls);
 
@@ -38,6 +41,22 @@ public interface IPeerInbox
     /// could not be made; raft stops sending ahead to that member. A lost snapshot connection is not reported: its chunks are sent again.
     /// </summary>
     void OnUnreachable(MemberId member);
+}
+
+/// <summary>Parts of frames that older releases refuse. They are sent only to members that know them. The numbers are on the wire.</summary>
+[Flags]
+public enum PeerFeatures
+{
+    None = 0,
+
+    /// <summary>An answer to a heartbeat says whether its sender is sick or full.</summary>
+    Fitness = 1,
+
+    /// <summary>A forwarded proposal can be limited to one term.</summary>
+    ProposalsInTerm = 2,
+
+    /// <summary>All that this release knows.</summary>
+    All = Fitness | ProposalsInTerm,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

@@ -29,7 +29,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     private readonly ConcurrentDictionary<MemberId, PeerLink> _links = new();
     private readonly ConcurrentDictionary<MemberId, PeerCounters> _counters = new();
     private readonly ConcurrentDictionary<MemberId, bool> _removed = new();
-    private readonly ConcurrentDictionary<MemberId, int> _frameSizes = new();
+    private readonly ConcurrentDictionary<MemberId, PeerHandshake> _handshakes = new();
     private readonly ConcurrentDictionary<PeerLink, Task> _stopping = new();
     private readonly PeerReceiver _receiver;
     private readonly Prng _jitter;
@@ -107,7 +107,9 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => _links.TryGetValue(to, out var link) && link.TrySend(channel, frame);
 
-    public int FrameBytesMax(MemberId member) => _frameSizes.GetValueOrDefault(member, RequestSizes.FrameBytesMax);
+    public int FrameBytesMax(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.FrameBytesMax : RequestSizes.FrameBytesMax;
+
+    public PeerFeatures FeaturesOf(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.Features : PeerFeatures.None;
 
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
@@ -130,7 +132,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         lock (_lock)
         {
             _removed[member] = true;
-            _frameSizes.TryRemove(member, out _);
+            _handshakes.TryRemove(member, out _);
             Retire(member);
         }
 
@@ -168,7 +170,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     internal void OnUnreachable(MemberId member) => Inbox?.OnUnreachable(member);
 
     /// <summary>
-    /// Called when another member connects. Stores the maximum frame size that it accepts. If it is still unknown here, its URLs are used
+    /// Called when another member connects. Stores which frames it accepts. If it is still unknown here, its URLs are used
     /// to connect to it.
     /// </summary>
     internal void Meet(PeerHandshake handshake)
@@ -176,7 +178,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         if (!_links.ContainsKey(handshake.From) && handshake.FromUrls.Count > 0 && _links.Count < Options.PeersMax)
             SetPeer(handshake.From, handshake.FromUrls);
         if (_links.ContainsKey(handshake.From))
-            _frameSizes[handshake.From] = handshake.FrameBytesMax;
+            _handshakes[handshake.From] = handshake;
     }
 
     /// <summary>The valid URLs. If there are none, an invalid one, so that connecting to the member fails with its problem.</summary>

@@ -22,14 +22,18 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     internal const string VersionHeader = "kv-version";
     internal const string UrlsHeader = "kv-urls";
     internal const string FrameBytesHeader = "kv-frame-bytes";
+    internal const string FeaturesHeader = "kv-features";
     internal const string ChannelHeader = "kv-channel";
     internal const string MethodHeader = "kv-method";
 
     /// <summary>The maximum frame size that the sender accepts.</summary>
     public int FrameBytesMax { get; init; } = RequestSizes.FormerFrameBytesMax;
 
+    /// <summary>What the sender understands. Older releases send no such header.</summary>
+    public PeerFeatures Features { get; init; }
+
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
-        new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls) { FrameBytesMax = options.FrameBytesMax };
+        new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls) { FrameBytesMax = options.FrameBytesMax, Features = PeerFeatures.All };
 
     internal Metadata ToMetadata()
     {
@@ -39,6 +43,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         metadata.Add(ToHeader, To.ToString());
         metadata.Add(VersionHeader, Version.ToString(CultureInfo.InvariantCulture));
         metadata.Add(FrameBytesHeader, FrameBytesMax.ToString(CultureInfo.InvariantCulture));
+        metadata.Add(FeaturesHeader, ((int)Features).ToString(CultureInfo.InvariantCulture));
         // Leave out URLs with other characters: the path of a socket can have them, but a header cannot.
         var urls = string.Join(',', FromUrls.Where(static url => url.All(static c => c is >= ' ' and <= '~')));
         if (urls.Length > 0)
@@ -54,6 +59,8 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
             return null;
         var urls = header(UrlsHeader) is { Length: > 0 } list ? list.Split(',') : [];
         var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls);
+        if (int.TryParse(header(FeaturesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var features))
+            handshake = handshake with { Features = (PeerFeatures)features };
         // Every version accepts at least the old maximum. A smaller number would stop all entries to that member.
         return int.TryParse(header(FrameBytesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var frameBytes)
             ? handshake with { FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax) }

@@ -85,6 +85,8 @@ internal sealed class LatePeerNetwork : IPeerNetwork
 
     public int FrameBytesMax(MemberId member) => Volatile.Read(ref _network)?.FrameBytesMax(member) ?? RequestSizes.FrameBytesMax;
 
+    public PeerFeatures FeaturesOf(MemberId member) => Volatile.Read(ref _network)?.FeaturesOf(member) ?? PeerFeatures.None;
+
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
         lock (_lock)
