@@ -46,7 +46,12 @@ public abstract class MvccReader
     public ReadOnlySpan<byte> KeyAt(long position, bool inBytes) => IndexSelect.KeyAt(_slabs, Root, position, inBytes);
 
     /// <summary>Iterates over the live keys of a range at a revision, in ascending order.</summary>
-    public KeyCursor Seek(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, Revision at) => new(_slabs, Root, key, end, MainOf(at));
+    public KeyCursor Seek(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, Revision at)
+    {
+        if (!end.IsEmpty)
+            BeforeRange(key, end);
+        return new KeyCursor(_slabs, Root, key, end, MainOf(at));
+    }
 
     /// <summary>
     /// The number of live keys in a range. The cost is O(log n) at the latest revision. At a past one, it also depends on the
@@ -95,6 +100,10 @@ public abstract class MvccReader
         record.Version,
         new LeaseId(record.Lease),
         record.StoredBytes);
+
+    private protected virtual void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
+    {
+    }
 
     /// <summary>Converts a revision for the index. A read below the compacted revision could reach memory that the sweep has freed.</summary>
     private protected long MainOf(Revision at)

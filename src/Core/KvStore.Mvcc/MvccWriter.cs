@@ -55,6 +55,9 @@ public sealed class MvccWriter : MvccReader
     /// <summary>The number of operations since the store was opened.</summary>
     public WriteCounts Counts => _counts;
 
+    /// <summary>Counts each key that is read or changed, so that a command with a million keys does not look like a store that hangs.</summary>
+    public WorkMeter Meter { get; set; } = new();
+
     private protected override IndexRoot Root => _state.Tree.Root;
 
     /// <summary>The maximum number of bytes that one command may add to the batch. The caller must check this before the first change.</summary>
@@ -174,6 +177,7 @@ public sealed class MvccWriter : MvccReader
     {
         if (revision.Main > _state.Versions.Published.Current)
             return TryCopyPending(revision, destination);
+        Meter.Count(1);
         Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(key, revision);
         return _state.Store.TryGet(key, destination);
@@ -181,6 +185,8 @@ public sealed class MvccWriter : MvccReader
 
     /// <summary>True if no batch is open. The sweep writes only between batches.</summary>
     internal bool IsIdle => !_inTxn && Batch.Count == 0 && _state.Scheduled == _state.Versions.Published.Compacted;
+
+    private protected override void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => Meter.Count(1 + Count(key, end, Revision.Zero));
 
     private uint NewestOf(ReadOnlySpan<byte> key, out KeyVersion? previous)
     {
@@ -221,6 +227,7 @@ public sealed class MvccWriter : MvccReader
         var revision = MetaOf(in record).Modified;
         Span<byte> revisionKey = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(revisionKey, revision);
+        Meter.CountBytes(stored.Length);
         Batch.Put(revisionKey, stored);
         StoreKeys.WriteKeyKey(_keyKey, key, revision);
         Span<byte> metadata = stackalloc byte[KeyTableRow.BytesMax];

@@ -14,6 +14,9 @@ public interface IKvNode
     /// <summary>The last status that the Consensus lane published.</summary>
     NodeStatus Status { get; }
 
+    /// <summary>The part of this member that makes no progress, as of the last tick. Null if all of them do.</summary>
+    Stall? Stall { get; }
+
     /// <summary>The current time on the clock of <see cref="NodeStatus.LeaderSince"/>.</summary>
     Instant Now { get; }
 

@@ -44,6 +44,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _clock = platform.Now;
         _stores = new PublishedStore(restored.Store);
         _status = new StatusPublisher(restored.Identity.Cluster, self);
+        Vitals = new Vitals(options);
         _codec = new PeerCodec(restored.Identity.Cluster, self);
         var sender = new PeerSender(_codec, platform.Network);
         var raft = new RaftCore(RaftOptionsFor(options, self), restored.Raft, prng.Fork());
@@ -55,9 +56,9 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         // A member with data ignores the plan: after a restore from a snapshot, it may belong to another cluster than its flags say.
         var isPlanned = (plan.Cluster, plan.Self) == (restored.Identity.Cluster, self);
         var peers = new PeerTable(platform.Network, self, isPlanned ? plan.Members : [], restored.Applier.Cluster);
-        var consensusLane = new ConsensusLane(platform, options, raft, sender, peers, consensusTo, _status, prng.Fork());
-        var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo);
-        _watchLane = new WatchLane(new MvccWatchHistory(restored.Store.Mvcc), options.WatchWith(prng.Fork()), platform.Trace);
+        var consensusLane = new ConsensusLane(platform, options, raft, sender, peers, consensusTo, _status, Vitals, prng.Fork());
+        var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo, Vitals);
+        _watchLane = new WatchLane(new MvccWatchHistory(restored.Store.Mvcc), options.WatchWith(prng.Fork()), platform.Trace) { Meter = Vitals.Watch };
         _backgroundLane = new BackgroundLane(
             options,
             platform.Trace,
@@ -70,7 +71,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             new KvHashQueue(platform.Replies),
             new StoreCopies(options, restored.Catalog, platform.Replies));
 
-        _logHandler = new LogLane(_log, sender, logTo);
+        _logHandler = new LogLane(_log, sender, logTo, Vitals.Log);
         _consensus = platform.Lanes.Create("consensus", options.ConsensusInboxMax, options.ConsensusBatchMax, consensusLane, LaneRunPolicy.AnyPoster);
         _logLane = platform.Lanes.Create("log", options.LogInboxMax, options.LogInboxMax, _logHandler, LaneRunPolicy.LoneCallers);
         _apply = platform.Lanes.Create("apply", options.ApplyInboxMax, options.ApplyBatchMax, applyLane, LaneRunPolicy.Callers);
@@ -94,6 +95,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public NodeStatus Status => _status.Status;
 
+    public Stall? Stall => Vitals.StallAt(Now);
+
     public Instant Now => _clock();
 
     public AppliedStatus Applied => _stores.Applied;
@@ -105,6 +108,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     public WatchStatistics Watch => _watchLane.Statistics;
 
     public StoreSizes Sizes => _stores.Current.Store.Sizes;
+
+    internal Vitals Vitals { get; }
 
     /// <summary>Restores or creates a member and starts its lanes. Throws <see cref="StorageException"/> if the data is damaged or in use.</summary>
     public static KvNode Start(NodePlatform platform, NodeOptions options, BootstrapPlan plan)
@@ -120,15 +125,15 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     /// <summary>Call this once per <see cref="NodeOptions.TickInterval"/>, with the process's monotonic clock.</summary>
     public void Tick(Instant now)
     {
-        // If a lane is full, its tick is lost, but the next one has the new time. Lanes that run only on their own thread are woken
-        // only if they have work.
-        _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Essential);
+        Vitals.Tick(now, Status);
+        // If a lane is full, its tick is lost, but the next one has the new time. Log and Background are woken only if they have work.
+        _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Shared);
         if (!_logHandler.Rests)
-            _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Essential);
-        _apply.TryPost(ApplyMessage.Tick.Next, PostingThread.Essential);
-        _watch.TryPost(WatchMessage.Tick(now), PostingThread.Essential);
+            _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Shared);
+        _apply.TryPost(ApplyMessage.Tick.Next, PostingThread.Shared);
+        _watch.TryPost(WatchMessage.Tick(now), PostingThread.Shared);
         if (now >= _backgroundLane.RestsUntil)
-            _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Essential);
+            _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Shared);
     }
 
     // Called by the API.
@@ -143,17 +148,19 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) => _consensus.TryPost(ConsensusMessage.Propose(id, command));
 
-    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Essential);
+    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
+    /// <summary>The caller's thread never waits for a file here: it may be a health check, or a renewal that must go on to the next leader.</summary>
     public bool TryAsk(RequestId id, NodeRequest request) => request.Lane switch
     {
-        NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request)),
-        NodeLane.Apply => _apply.TryPost(new ApplyMessage.Ask(id, request)),
+        NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request), PostingThread.Shared),
+        NodeLane.Apply => _apply.TryPost(new ApplyMessage.Ask(id, request), PostingThread.Shared),
         // A closed node accepts requests without a caller: it has already closed the copies that they would return.
         _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
     };
 
-    public bool TryPost(in WatchMessage message) => _watch.TryPost(message);
+    /// <summary>The stream's thread never waits for a file here, so the stream can end if the store hangs.</summary>
+    public bool TryPost(in WatchMessage message) => _watch.TryPost(message, PostingThread.Shared);
 
     // Called by the transport.
 
@@ -192,6 +199,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         PreVote = options.PreVote,
         UncommittedBytesMax = options.UncommittedBytesMax,
         ApplyBatchBytesMax = options.ApplyBatchBytesMax,
+        BacklogBytesMax = options.BacklogBytesMax,
         PendingReadsMax = options.WaitingReadsMax,
     };
 }

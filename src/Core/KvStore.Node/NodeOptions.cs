@@ -57,6 +57,12 @@ public sealed record NodeOptions
     /// <summary>The time between two attempts to publish the member's name and client URLs.</summary>
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>
+    /// The time that a lane may need for each step of its batch (<see cref="WorkMeter"/>), on top of an election timeout, before it counts
+    /// as stalled. Several times what a key costs in memory, and a disk of 50 MB/s.
+    /// </summary>
+    public TimeSpan StepAllowance { get; init; } = TimeSpan.FromMicroseconds(10);
+
     // Admission
 
     /// <summary>The maximum number of committed entries that are not applied yet. Above it, proposals are refused with "too many requests" (etcd's number).</summary>
@@ -73,6 +79,12 @@ public sealed record NodeOptions
 
     /// <summary>The maximum number of uncommitted bytes on a leader; further proposals are refused. Limits memory use while there is no quorum.</summary>
     public long UncommittedBytesMax { get; init; } = 256L << 20;
+
+    /// <summary>
+    /// The maximum number of committed bytes that a follower has not applied; it then takes no entries until it has caught up. Also the
+    /// maximum size of the events that wait for a Watch lane that stands still.
+    /// </summary>
+    public long BacklogBytesMax { get; init; } = 64L << 20;
 
     /// <summary>The maximum number of waiting linearizable reads on this member; further ones are refused.</summary>
     public int WaitingReadsMax { get; init; } = 1 << 17;
@@ -182,6 +194,12 @@ public sealed record NodeOptions
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 
     // Leases
+
+    /// <summary>
+    /// How long the time of leases runs on when renewals are no longer answered. A probe needs up to two ticks, and one more is for
+    /// late ticks. The shortest lease has five times as much.
+    /// </summary>
+    public TimeSpan LeaseClockCreditMax => TickInterval * Math.Max(3, ElectionTicks * 3 / 10);
 
     /// <summary>The minimum time between two checks for expired leases. Leases that expire within it share one write of the log.</summary>
     public TimeSpan LeaseExpiryInterval { get; init; } = TimeSpan.FromMilliseconds(50);

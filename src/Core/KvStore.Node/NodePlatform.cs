@@ -29,14 +29,10 @@ public sealed record NodePlatform
     public required Func<Instant> Now { get; init; }
 
     /// <summary>
-    /// The clock of leases, by default <see cref="Now"/>. The Apply lane reads it for each batch, because a tick is too coarse. The test
-    /// server moves only this clock, so that leases expire but waiting calls do not time out.
+    /// Replaces the member's own clock of leases. The test server moves only this clock, so that leases expire but waiting calls do
+    /// not time out.
     /// </summary>
-    public Func<Instant> LeaseClock
-    {
-        get => field ?? Now;
-        init;
-    }
+    public Func<Instant>? LeaseClock { get; init; }
 
     /// <summary>The seed for election timeouts and read contexts. In production it comes from the operating system's random generator.</summary>
     public required ulong Seed { get; init; }

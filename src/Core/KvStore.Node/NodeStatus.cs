@@ -21,6 +21,8 @@ public sealed record NodeStatus
 
     public Term Term { get; init; }
 
+    public LogIndex LastIndex { get; init; }
+
     public LogIndex CommitIndex { get; init; }
 
     public LogIndex AppliedIndex { get; init; }
@@ -45,6 +47,9 @@ public sealed record NodeStatus
 
     /// <summary>On a leader: the progress of the members at the last tick. Empty on other members.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
+
+    /// <summary>True if entries or a vote wait for a sync of the log.</summary>
+    public bool IsPersisting { get; init; }
 
     /// <summary>True if the log contains the member's name, its client URLs and the cluster version. The member may then report that it is ready.</summary>
     public bool IsPublished { get; init; }

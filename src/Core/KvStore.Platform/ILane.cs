@@ -5,7 +5,7 @@ public interface ILane<in TMessage>
 {
     /// <summary>Adds a message. False if the lane is full: the caller must slow down or refuse its own caller. Any thread.</summary>
     /// <remarks>Never waits for space. It may run the lane's handler on this thread, as <see cref="LaneRunPolicy"/> allows; a
-    /// shared thread never waits for a sync of the log here.</remarks>
+    /// shared thread never waits for a file here.</remarks>
     /// <param name="message">The message for the lane's handler.</param>
     /// <param name="poster">What the calling thread serves. If the thread handles a whole batch, the value of the first message applies.</param>
     bool TryPost(TMessage message, PostingThread poster = PostingThread.Caller);
@@ -67,8 +67,8 @@ public enum LaneRunPolicy
     LoneCallers,
 
     /// <summary>
-    /// Every thread that posts, but not the threads of other lanes, and the thread of the ticks only for a tick. For a handler whose
-    /// work may take too long for another lane to wait: deleting a range of a million keys, or a store that delays its writers.
+    /// Calling threads: never a shared thread, nor that of another lane. For a handler whose work may take too long for others to
+    /// wait: deleting a range of a million keys, or reading a store that hangs.
     /// </summary>
     Callers,
 
@@ -83,14 +83,8 @@ public enum PostingThread
     Caller,
 
     /// <summary>
-    /// Several users, which must not wait for this message's disk write, such as the reader of a peer's messages. It also handles
-    /// heartbeats, so a disk that hangs would cause an election.
+    /// Work that must go on while a file hangs: the ticks, the reader of a peer's messages, the sending of grouped commands, and calls
+    /// that another member could answer. It runs only lanes that do no I/O (<see cref="LaneRunPolicy.AnyPoster"/>).
     /// </summary>
     Shared,
-
-    /// <summary>
-    /// Work that all calls depend on: the ticks, by which time limits end, and the sending of grouped commands. Like <see cref="Shared"/>,
-    /// and it runs only lanes that it posts to itself: not the Apply lane after a commit, which may have to delete a million keys.
-    /// </summary>
-    Essential,
 }

@@ -49,6 +49,8 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public NodeStatus Status { get; set; }
 
+    public Stall? Stall { get; set; }
+
     public Instant Now => Clock();
 
     public Func<Instant> Clock { get; set; } = static () => new(TimeSpan.FromHours(1).Ticks);

@@ -26,7 +26,7 @@ internal sealed class TestMember
         Plan = plan;
         _prng = cluster.World.Chance.Fork();
         Disk = new SimulatedDisk(_prng.Fork());
-        Stores = new SimulatedStoreProvider(_prng.Fork(), new SimulatedStoreOptions());
+        Stores = new SimulatedStoreProvider(_prng.Fork(), StoreOptions);
         Process = new SimulatedProcess(cluster.World, id, OnEnded);
         Process.End();
     }
@@ -38,6 +38,8 @@ internal sealed class TestMember
     public BootstrapPlan Plan { get; set; }
 
     public SimulatedDisk Disk { get; }
+
+    public SimulatedStoreOptions StoreOptions { get; } = new();
 
     public SimulatedStoreProvider Stores { get; }
 

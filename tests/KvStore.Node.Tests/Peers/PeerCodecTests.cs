@@ -24,6 +24,16 @@ public sealed class PeerCodecTests
         }
     }
 
+    /// <summary>Releases up to 0.2 refuse a message with flags above 3. They would ignore the term, and might append the command in another one.</summary>
+    [Fact]
+    public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()
+    {
+        const int FlagsAt = 26;
+        var proposal = new RaftMessage { Kind = RaftMessageKind.Propose, From = _one, To = _two };
+        _sender.Encode(proposal).Span[FlagsAt].Should().Be(0);
+        _sender.Encode(proposal with { LogTerm = new Term(2) }).Span[FlagsAt].Should().Be(8);
+    }
+
     [Fact]
     public void SnapshotParts_ComeOutAsTheyWentIn()
     {
@@ -193,6 +203,8 @@ public sealed class PeerCodecTests
             HintIndex = new LogIndex(prng.NextUInt64()),
             Token = new ReadToken(prng.NextUInt64(), prng.NextUInt64()),
             Force = prng.Chance(1, 2),
+            Fitness = (Fitness)prng.Below(3),
+            IsFull = prng.Chance(1, 2),
             Target = new MemberId(prng.NextUInt64()),
         };
     }

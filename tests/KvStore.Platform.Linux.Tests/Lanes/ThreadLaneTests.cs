@@ -331,12 +331,14 @@ public sealed class ThreadLaneTests
     }
 
     /// <summary>A disk that hangs must not hold up the clock or the reading of a peer's heartbeats.</summary>
-    [Fact]
-    public void Post_ToALaneThatWaitsForDisks_DoesNotRunOnASharedThread()
+    [Theory]
+    [InlineData(LaneRunPolicy.Callers)]
+    [InlineData(LaneRunPolicy.LoneCallers)]
+    public void Post_ToALaneThatWaitsForDisks_DoesNotRunOnASharedThread(LaneRunPolicy policy)
     {
         var threads = new Threads();
         using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
-        var disk = factory.Create("disk", capacity: 8, batchMax: 8, threads, LaneRunPolicy.LoneCallers);
+        var disk = factory.Create("disk", capacity: 8, batchMax: 8, threads, policy);
         using var relay = new Relay { Next = disk };
         var first = factory.Create("first", capacity: 8, batchMax: 8, relay, LaneRunPolicy.AnyPoster);
         factory.Start();
@@ -348,6 +350,32 @@ public sealed class ThreadLaneTests
 
         threads.Seen.Should().NotContain(Environment.CurrentManagedThreadId);
         PostUntil(first, () => threads.Last == Environment.CurrentManagedThreadId);
+    }
+
+    /// <summary>Apply posts to Watch and then to Consensus. If Watch hangs in the store, Consensus must not wait behind it.</summary>
+    [Fact]
+    public void Post_ToALaneThatMayHangAndToAnother_TheOtherDoesNotWaitBehindIt()
+    {
+        using var factory = new ThreadLaneFactory(NoFatal, AlwaysBrief);
+        var (store, consensus) = (new Threads(), new Threads());
+        var both = new PostsToBoth(
+            factory.Create("watch", capacity: 8, batchMax: 8, store, LaneRunPolicy.Callers),
+            factory.Create("consensus", capacity: 8, batchMax: 8, consensus, LaneRunPolicy.AnyPoster));
+        var first = factory.Create("apply", capacity: 8, batchMax: 8, both, LaneRunPolicy.Callers);
+        factory.Start();
+        var self = Environment.CurrentManagedThreadId;
+        PostUntil(first, () => store.Last == self && consensus.Last == self);
+
+        using var gate = new ManualResetEventSlim();
+        store.Gate = gate;
+        var handled = consensus.Handled;
+        var caller = new Thread(() => first.TryPost(0));
+        caller.Start();
+        var wasHandled = SpinWait.SpinUntil(() => consensus.Handled > handled, TimeSpan.FromSeconds(20));
+        gate.Set();
+        caller.Join();
+        factory.Dispose();
+        wasHandled.Should().BeTrue();
     }
 
     /// <summary>A lane that a long batch took from its thread would stand still for as long.</summary>
@@ -492,6 +520,17 @@ public sealed class ThreadLaneTests
             Last = Environment.CurrentManagedThreadId;
             Seen.Add(Last);
             Volatile.Write(ref _handled, _handled + batch.Length);
+        }
+    }
+
+    private sealed class PostsToBoth(ILane<int> first, ILane<int> second) : ILaneHandler<int>
+    {
+        public bool PostsLast => true;
+
+        public void Handle(ReadOnlySpan<int> batch)
+        {
+            first.TryPost(0);
+            second.TryPost(0);
         }
     }
 

@@ -54,6 +54,8 @@ internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
 
     private void Drain()
     {
+        if (_process.TryPutOff(_name, Drain))
+            return;
         // A thread may wake for the first message or for many: both happen.
         var most = Math.Min(_batchMax, _inbox.Count);
         var batch = new TMessage[_process.World.Chance.Chance(1, 4) ? 1 + _process.World.Chance.Below(most) : most];

@@ -24,6 +24,9 @@ public sealed class SimulatedNetwork
     /// <summary>The largest frame that each member takes.</summary>
     public Func<MemberId, int> FrameBytesMax { get; set; } = static _ => RequestSizes.FrameBytesMax;
 
+    /// <summary>What each member says that it understands.</summary>
+    public Func<MemberId, PeerFeatures> Features { get; set; } = static _ => PeerFeatures.All;
+
     /// <summary>The way out of one process.</summary>
     public IPeerNetwork LinkOf(SimulatedProcess process) => _links[process] = new Link(this, process);
 
@@ -158,6 +161,8 @@ public sealed class SimulatedNetwork
         }
 
         public int FrameBytesMax(MemberId member) => network.FrameBytesMax(member);
+
+        public PeerFeatures FeaturesOf(MemberId member) => network.Features(member);
 
         public void SetPeer(MemberId member, IReadOnlyList<string> urls)
         {

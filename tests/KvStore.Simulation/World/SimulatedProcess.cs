@@ -12,6 +12,8 @@ public sealed class SimulatedProcess
     private readonly Action<SimulatedProcess, string> _onEnded;
     private readonly double _clockRate;
     private readonly long _clockStart;
+    private readonly Dictionary<string, List<Action>> _hanging = [];
+    private int _hangs;
     private Instant _pausedUntil;
 
     /// <param name="world">The world it lives in.</param>
@@ -43,6 +45,36 @@ public sealed class SimulatedProcess
 
     /// <summary>Nothing of this process happens before (SIGSTOP, a stalled machine).</summary>
     public void Pause(TimeSpan span) => _pausedUntil = World.Now + span;
+
+    /// <summary>These lanes handle no batch for so long, as when a file does not answer. It replaces an earlier hang.</summary>
+    public void Hang(TimeSpan span, params ReadOnlySpan<string> lanes)
+    {
+        Resume();
+        foreach (var lane in lanes)
+            _hanging.Add(lane, []);
+        var hang = ++_hangs;
+        World.After(span, () =>
+        {
+            if (hang == _hangs)
+                Resume();
+        });
+    }
+
+    public void Resume()
+    {
+        foreach (var batch in _hanging.Values.SelectMany(static waiting => waiting))
+            After(TimeSpan.Zero, batch);
+        _hanging.Clear();
+    }
+
+    /// <summary>False if the lane works. Otherwise the batch runs when the lane resumes.</summary>
+    public bool TryPutOff(string lane, Action batch)
+    {
+        if (!_hanging.TryGetValue(lane, out var waiting))
+            return false;
+        waiting.Add(batch);
+        return true;
+    }
 
     public void End() => IsAlive = false;
 

@@ -15,6 +15,9 @@ namespace KvStore.Node;
 /// </remarks>
 internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 {
+    /// <summary>To estimate the keys of a store that is not loaded yet: about the least that one takes in its files.</summary>
+    private const int StoredKeyBytes = 64;
+
     private readonly NodeOptions _options;
     private readonly IReplies<Reply> _replies;
     private readonly ITraceSink _trace;
@@ -22,7 +25,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private readonly AppliedEntries? _observed;
     private readonly ILaneFactory _lanes;
     private readonly Action _postLeasesDue;
+    private readonly LeaseClock _leaseClock;
     private readonly Func<Instant> _clock;
+    private readonly WorkMeter _meter;
+    private readonly EventFeed _events;
     private readonly PublishedStore _store;
     private readonly ApplyOutboxes _to;
     private readonly PrimaryLessor _leases;
@@ -47,7 +53,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private bool _endsBatch;
     private Instant _now;
 
-    public ApplyLane(NodePlatform platform, NodeOptions options, PublishedStore store, Applier applier, Func<OpenStore, Applier> makeApplier, ApplyOutboxes outboxes)
+    public ApplyLane(
+        NodePlatform platform, NodeOptions options, PublishedStore store, Applier applier, Func<OpenStore, Applier> makeApplier,
+        ApplyOutboxes outboxes, Vitals vitals)
     {
         _options = options;
         _replies = platform.Replies;
@@ -57,14 +65,17 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _lanes = platform.Lanes;
         // If the lane is full, this message is dropped, and the next tick does the work.
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
-        _clock = platform.LeaseClock;
+        _leaseClock = new LeaseClock(options, platform.Now);
+        _clock = platform.LeaseClock ?? _leaseClock.Read;
+        _meter = store.Current.Mvcc.Writer.Meter = vitals.Apply;
+        _events = new EventFeed(options, outboxes.Watch, vitals.Watch);
         _store = store;
         _applier = applier;
         _makeApplier = makeApplier;
         _to = outboxes;
         _last = applier.State;
         _cluster = applier.Cluster;
-        _leases = new PrimaryLessor(options, platform.Replies, outboxes.Consensus, after => platform.Lanes.After(after, _postLeasesDue));
+        _leases = new PrimaryLessor(options, platform.Replies, outboxes.Consensus, _meter, after => platform.Lanes.After(after, _postLeasesDue));
         _leases.Reset(applier);
         store.Publish(applier);
         ReportFacts();
@@ -86,6 +97,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         Commit();
         ContinueSweep();
         _to.Flush();
+        _meter.EndBatch();
     }
 
     private void Handle(ApplyMessage message)
@@ -101,7 +113,11 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
             case ApplyMessage.LeasesDue:
                 _leases.Wake(_now);
                 break;
+            case ApplyMessage.Renewable renewable:
+                _leaseClock.Allow(renewable.Time);
+                break;
             case ApplyMessage.Leadership leadership:
+                _leaseClock.Allow(_options.LeaseClockCreditMax);
                 _observed?.OnLeadership(leadership.Term, leadership.Leads);
                 _leases.OnLeadership(leadership.Term, leadership.Leads, _last.Term, _now);
                 break;
@@ -162,6 +178,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 
     private void ApplyOne(in LogEntry committed)
     {
+        _meter.Count(1);
         var entry = MembershipCodec.OrNothing(committed);
         var reply = _observed is null ? _applier.Apply(entry, _now) : _observed.Apply(_applier, entry, _now);
         var command = entry.Kind == LogEntryKind.Command ? entry.Data : default;
@@ -199,12 +216,11 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         if (_pendingEntries == 0)
             return;
         _store.Announce(_applier);
+        var bytes = _applier.BatchBytes;
         var committed = _applier.Commit();
         _store.Publish(_applier);
-        // If the Watch lane is full, it notices the gap and reads the events from history. Send them before the answers, so that a
-        // watch created after an answer misses no event.
-        if (committed.After != committed.Before)
-            _to.Watch.TryPost(WatchMessage.Committed(committed));
+        // Send the events before the answers, so that a watch created after an answer misses no event.
+        _events.Send(committed, bytes);
         foreach (ref readonly var answer in System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_answers))
             Answer(answer);
         _answers.Clear();
@@ -310,6 +326,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         // The sweep writes to the store itself, which must not happen within a batch of entries.
         Commit();
         // An old view is open, so there is nothing to do before the next tick.
+        _meter.Count(_options.SweepVersionsMax);
         _sweepWaits = sweep.Next(_options.SweepVersionsMax) == SweepProgress.WaitingForViews;
         _store.Publish(_applier);
         AnswerSwept(_physicalCompactions, sweep.Finished);
@@ -334,7 +351,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     {
         Commit();
         var before = _store.Current;
+        _meter.Count(snapshot.Store.Sizes.TotalBytes / StoredKeyBytes);
         var now = new OpenStore(snapshot.Path, snapshot.Store, MvccStore.Open(snapshot.Store, _options.Mvcc, _trace));
+        now.Mvcc.Writer.Meter = _meter;
         _applier = _makeApplier(now);
         _last = _applier.State;
         Check.That(_last.Index == snapshot.Snapshot.Index, "the store of a snapshot ends at the announced entry");

@@ -21,6 +21,9 @@ internal abstract record ApplyMessage
         public static readonly LeasesDue Next = new();
     }
 
+    /// <summary>This member could answer renewals for this much more time, so leases may age by it (N-11).</summary>
+    public sealed record Renewable(TimeSpan Time) : ApplyMessage;
+
     /// <summary>This member has become the leader in this term, or is not the leader.</summary>
     public sealed record Leadership(Term Term, bool Leads) : ApplyMessage;
 

@@ -12,7 +12,8 @@ namespace KvStore.Node;
 /// The clock is read after a batch is taken from the inbox. So the time of a granted or renewed lease starts after its owner's
 /// request, even if the process was stopped in between. A timer revokes expired leases on time; if it fails to run, the next tick does it.
 /// </remarks>
-internal sealed class PrimaryLessor(NodeOptions options, IReplies<Reply> replies, Outbox<ConsensusMessage> consensus, Action<TimeSpan> wakeAfter)
+internal sealed class PrimaryLessor(
+    NodeOptions options, IReplies<Reply> replies, Outbox<ConsensusMessage> consensus, WorkMeter meter, Action<TimeSpan> wakeAfter)
 {
     // Field numbers of the lease responses.
     private const int IdField = 2;
@@ -48,7 +49,11 @@ internal sealed class PrimaryLessor(NodeOptions options, IReplies<Reply> replies
         _leads = leads ? term : null;
         _lastOfSlice = default;
         if (Leases.IsPrimary)
+        {
+            meter.Count(Leases.Count);
             Leases.Demote();
+        }
+
         OnApplied(applied, now);
     }
 
@@ -56,7 +61,11 @@ internal sealed class PrimaryLessor(NodeOptions options, IReplies<Reply> replies
     public void OnApplied(Term applied, Instant now)
     {
         if (_leads is { } term && applied >= term && !Leases.IsPrimary)
+        {
+            meter.Count(Leases.Count);
             Leases.Promote(now, _options.ElectionTimeout);
+        }
+
         // Revocations are applied in the order of their proposal. After the last one of a group, the next group can follow.
         if (_lastOfSlice != default && Leases.IsPrimary && !Leases.Contains(_lastOfSlice))
             RevokeExpired(now);
@@ -140,6 +149,7 @@ internal sealed class PrimaryLessor(NodeOptions options, IReplies<Reply> replies
     /// <summary>The list contains every lease, so the caller needs read permission for the keys of all leases.</summary>
     public void List(RequestId request, Caller caller)
     {
+        meter.Count(Leases.Count);
         var leases = new List<LeaseId>();
         Leases.CopyLeasesTo(leases);
         if (RefusalToList(leases, caller) is { } refused)

@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Raft;
@@ -11,6 +12,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private readonly NodeOptions _options = options;
     private readonly RaftCore _raft = raft;
     private readonly HeldProposals _held = new(options.HeldProposalsMax, options.HeldBytesMax);
+    private readonly ForwardedProposals _forwarded = new(options.HeldBytesMax);
 
     public int Held => _held.Count;
 
@@ -25,14 +27,16 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     /// True if the leader was removed and only waits until the other members know this (RAFT-16). It accepts no proposals, so they
     /// wait here for the next leader.
     /// </summary>
-    public bool IsLeaderGoing { get; set; }
+    public bool IsLeaderRemoved { get; set; }
+
+    private bool MustWait => IsLeaderRemoved || _forwarded.AreInDoubt(_raft.Term);
 
     public void Propose(RequestId request, ReadOnlyMemory<byte> command, Instant now)
     {
         var refusal = Refusal(command.Length);
         if (refusal is not null)
             Fail(request, refusal);
-        else if (_held.Count > 0 || IsLeaderGoing)
+        else if (_held.Count > 0 || MustWait)
             Hold(new HeldProposal(request, command, now));
         else
             Offer(new HeldProposal(request, command, now));
@@ -45,19 +49,43 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     public bool MayBeLogged(ReadOnlySpan<byte> command) =>
         CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);
 
-    /// <summary>Keeps a follower's proposal while there is no leader or leadership is being transferred. Its caller waits at the follower.</summary>
-    public void HoldForPeer(ReadOnlyMemory<byte> command, Instant now) => Hold(new HeldProposal(RequestId.None, command, now));
+    /// <summary>
+    /// Passes on a follower's command, or keeps it while there is no leader or leadership is being transferred. Its caller waits at the
+    /// follower. A command for one term is dropped unless this member leads in that term; the follower then proposes it again.
+    /// </summary>
+    public void ProposeForPeer(ReadOnlyMemory<byte> command, Term onlyIn, Instant now)
+    {
+        var proposal = new HeldProposal(RequestId.None, command, now) { OnlyIn = onlyIn };
+        if (!IsOutdated(proposal) && ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring)
+            Hold(proposal);
+    }
+
+    /// <summary>Call this for all committed entries, in order. Proposes the commands again that an earlier leader has lost (N-12).</summary>
+    public void OnCommitted(IReadOnlyList<LogEntry> entries)
+    {
+        var wereInDoubt = _forwarded.AreInDoubt(_raft.Term);
+        if (_forwarded.OnCommitted(entries) is { Length: > 0 } lost)
+        {
+            _held.HoldFirst(lost);
+            Accepted -= lost.Length;
+        }
+
+        if (wereInDoubt)
+            Release();
+    }
+
+    public void OnSnapshotInstalled() => _forwarded.Forget();
 
     /// <summary>Call this when a leader may have appeared. Proposes the waiting commands in order.</summary>
     public void Release()
     {
-        while (!IsLeaderGoing && _held.TryPeek(out var proposal))
+        while (!MustWait && _held.TryPeek(out var proposal))
         {
-            var result = _raft.Propose(proposal.Command);
-            if (result is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded)
+            var isOutdated = IsOutdated(proposal);
+            if (!isOutdated && ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded)
                 return;
             _held.Take();
-            Accepted++;
+            Accepted += isOutdated ? 0 : 1;
         }
     }
 
@@ -65,6 +93,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     public void Expire(Instant now)
     {
         var before = now - _options.RequestTimeout;
+        _forwarded.Expire(before);
         while (_held.TryPeek(out var proposal) && proposal.Since < before)
             Fail(_held.Take().Request, EtcdErrors.CallerDeadlineExceeded);
     }
@@ -89,7 +118,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
 
     private void Offer(in HeldProposal proposal)
     {
-        switch (_raft.Propose(proposal.Command))
+        switch (ToRaft(proposal))
         {
             case ProposeResult.Accepted or ProposeResult.Forwarded:
                 Accepted++;
@@ -103,6 +132,21 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         }
     }
 
+    private bool IsOutdated(in HeldProposal proposal) =>
+        proposal.OnlyIn != Term.Zero && (proposal.OnlyIn != _raft.Term || _raft.Role != RaftRole.Leader);
+
+    private ProposeResult ToRaft(in HeldProposal proposal)
+    {
+        var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && _forwarded.HasRoom
+            && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
+        if (!canBeRepeated)
+            return _raft.Propose(proposal.Command);
+        var result = _raft.ForwardInTerm(proposal.Command);
+        if (result == ProposeResult.Forwarded)
+            _forwarded.Add(proposal, _raft.Term);
+        return result;
+    }
+
     private void Hold(in HeldProposal proposal)
     {
         if (!_held.TryHold(proposal))
@@ -114,36 +158,5 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         Failed++;
         if (!request.IsNone)
             lane.Refused(request, error);
-    }
-}
-
-/// <summary>A command that could not be proposed yet. Without a request id, it came from a peer, where its caller waits.</summary>
-internal readonly record struct HeldProposal(RequestId Request, ReadOnlyMemory<byte> Command, Instant Since);
-
-/// <summary>Proposals that wait for a leader, in the order of their arrival. In etcd, too, callers wait until the request timeout.</summary>
-internal sealed class HeldProposals(int countMax, long bytesMax)
-{
-    private readonly Queue<HeldProposal> _held = new();
-    private long _bytes;
-
-    public int Count => _held.Count;
-
-    public bool TryHold(in HeldProposal proposal)
-    {
-        // One proposal is always accepted, whatever its size. Otherwise a large one would fail whenever there is no leader.
-        if (_held.Count >= countMax || (_held.Count > 0 && _bytes + proposal.Command.Length > bytesMax))
-            return false;
-        _held.Enqueue(proposal);
-        _bytes += proposal.Command.Length;
-        return true;
-    }
-
-    public bool TryPeek(out HeldProposal proposal) => _held.TryPeek(out proposal);
-
-    public HeldProposal Take()
-    {
-        var proposal = _held.Dequeue();
-        _bytes -= proposal.Command.Length;
-        return proposal;
     }
 }

@@ -58,21 +58,6 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
         return false;
     }
 
-    /// <summary>The voter with the longest log that answers the leader, not counting the leader itself. None if there is no such voter.</summary>
-    public MemberId FurthestVoter()
-    {
-        var best = default(PeerStatus);
-        foreach (var peer in peers)
-        {
-            if (peer.Member == self || peer.IsLearner || !peer.RecentlyActive)
-                continue;
-            if (best.Member.IsNone || peer.Match > best.Match)
-                best = peer;
-        }
-
-        return best.Member;
-    }
-
     /// <summary>The number of entries missing in the member's log. All entries, if the member is unknown.</summary>
     public ulong Lag(MemberId member)
     {

@@ -36,13 +36,17 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly PeerTable _peers;
     private readonly MemberPublisher _publisher;
     private readonly StatusPublisher _status;
+    private readonly Vitals _vitals;
+    private readonly RenewalProbes _probes;
     private readonly HashSet<MemberId> _unreachable = [];
     private HardState? _unwrittenState;
     private (SnapshotMetadata Snapshot, string Path)? _offered;
     private (Term Term, bool Leads) _leadership;
     private Instant _now;
 
-    public ConsensusLane(NodePlatform platform, NodeOptions options, RaftCore raft, PeerSender sender, PeerTable peers, ConsensusOutboxes outboxes, StatusPublisher status, Prng prng)
+    public ConsensusLane(
+        NodePlatform platform, NodeOptions options, RaftCore raft, PeerSender sender, PeerTable peers, ConsensusOutboxes outboxes,
+        StatusPublisher status, Vitals vitals, Prng prng)
     {
         _options = options;
         _raft = raft;
@@ -53,6 +57,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _to = outboxes;
         _peers = peers;
         _status = status;
+        _vitals = vitals;
+        _probes = new RenewalProbes(options, raft);
         _admission = new Admission(options, raft, peers, this);
         _reads = new ReadWaiters(options, prng, this);
         _changes = new MembershipQueue(options, raft, _self, this);
@@ -86,13 +92,14 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         do
         {
             while (_raft.TryTakeReady(out var ready))
-                CarryOut(ready);
+                ProcessReady(ready);
         }
         while (_reads.TryAsk(_raft, _now)); // one question was answered, so the next one can be sent
         ReportUnreachable();
         CompleteTransfer();
         _to.Flush();
         PublishStatus();
+        _vitals.Consensus.EndBatch();
     }
 
     private void Handle(in ConsensusMessage message)
@@ -293,26 +300,14 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     /// </summary>
     private void ProposeForPeer(in RaftMessage message)
     {
-        var mustWait = _raft.Leader.IsNone || (_raft.Role == RaftRole.Leader && _raft.IsTransferring);
-        var isPlain = !mustWait;
-        foreach (ref readonly var entry in message.Entries.Span)
-            isPlain &= entry.Kind == LogEntryKind.Command && _admission.MayBeLogged(entry.Data.Span);
-        if (isPlain)
-        {
-            _raft.Step(message);
-            return;
-        }
-
         foreach (ref readonly var entry in message.Entries.Span)
         {
             if (entry.Kind == LogEntryKind.Membership && !entry.Data.IsEmpty)
                 _changes.AddForPeer(entry.Data, _peers.Members, _now);
             else if (entry.Kind != LogEntryKind.Command || !_admission.MayBeLogged(entry.Data.Span))
                 _trace.Emit(new TraceEvent(TraceKind.PeerFrameRefused, message.From.Value, Detail: "a proposal that no member can apply"));
-            else if (mustWait)
-                _admission.HoldForPeer(entry.Data, _now);
             else
-                _raft.Propose(entry.Data);
+                _admission.ProposeForPeer(entry.Data, onlyIn: message.LogTerm, _now);
         }
     }
 
@@ -320,8 +315,13 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (_now != default && _raft.Role == RaftRole.Leader && now - _now > 2 * _options.TickInterval)
             _status.HeartbeatsLate++;
+        var passed = now - _now;
         _now = now;
+        _raft.Fitness = _vitals.Fitness;
         _raft.Tick();
+        // If the Apply lane is full, renewals wait as well, so this time is rightly lost.
+        if (_probes.Tick(passed) is { Ticks: > 0 } renewable)
+            _to.Apply.TryPost(new ApplyMessage.Renewable(renewable));
         CampaignIfAlone();
         _admission.Expire(now);
         _reads.Expire(now);
@@ -377,11 +377,11 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void Learn(ClusterState cluster)
     {
         _peers.Update(cluster);
-        NoteWhetherLeaderGoes();
+        UpdateLeaderRemoved();
         PublishStatus();
     }
 
-    private void NoteWhetherLeaderGoes() => _admission.IsLeaderGoing = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
+    private void UpdateLeaderRemoved() => _admission.IsLeaderRemoved = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
 
     private void PublishStatus()
     {
@@ -433,6 +433,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         // Send this to the Log lane first, because all entries after the snapshot need it.
         _to.Log.Post(new LogMessage.MarkSnapshot(installed.Snapshot.Index, installed.Snapshot.Term));
         _retention.OnSnapshotInstalled();
+        _admission.OnSnapshotInstalled();
         _raft.SnapshotInstalled(installed.Snapshot);
         _offered = null;
         Learn(installed.Cluster);
@@ -442,7 +443,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     // The output of raft
 
-    private void CarryOut(Ready ready)
+    private void ProcessReady(Ready ready)
     {
         foreach (var traced in ready.TraceEvents)
             _trace.Emit(traced);
@@ -459,6 +460,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _reads.OnReadState(state, _raft.AppliedIndex);
         foreach (var context in ready.ReadsRefused)
             _reads.OnRefused(context);
+        if (ready.LeaderChanged && _raft.Role != RaftRole.Leader)
+            _reads.FailLeaseRequests();
         foreach (var peer in ready.SnapshotsToSend)
         {
             _retention.Pin(peer);
@@ -495,6 +498,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (_status.Status.AnswersAlone)
             PublishStatus();
         _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));
+        _admission.OnCommitted(ready.EntriesToApply);
     }
 
     private void Install(in SnapshotMetadata snapshot)
@@ -506,7 +510,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void OnLeaderChanged()
     {
         _status.OnLeaderChanged(_raft.Leader, _now);
-        NoteWhetherLeaderGoes();
+        UpdateLeaderRemoved();
         _reads.AskSoon();
         var leadership = (_raft.Term, _raft.Role == RaftRole.Leader);
         if (leadership != _leadership)
@@ -522,10 +526,12 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (waiter.Lease is null)
             _replies.Complete(waiter.Request, Reply.Done(waiter.Request));
-        else if (_raft.Role == RaftRole.Leader)
-            _to.Apply.Post(new ApplyMessage.Lease(waiter.Request, waiter.Lease, _raft.Term));
-        else
+        else if (_raft.Role != RaftRole.Leader)
             Refused(waiter.Request, EtcdErrors.NotLeader);
+        else if (_to.Apply.Waiting >= _options.WaitingReadsMax)
+            Refused(waiter.Request, EtcdErrors.TooManyRequests);
+        else
+            _to.Apply.Post(new ApplyMessage.Lease(waiter.Request, waiter.Lease, _raft.Term));
     }
 
     public void Failed(in ReadWaiter waiter, EtcdError error)

@@ -32,13 +32,12 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     }
 
     /// <summary>
-    /// Starts a transfer because this member is stopping, to the voter with the longest log. False if this member is not the leader
-    /// or there is no such voter.
+    /// Starts a transfer because this member is stopping, to the best successor. False if this member is not the leader,
+    /// or no other voter works.
     /// </summary>
     public bool TryBeginStop(RequestId request, Instant now)
     {
-        var health = ClusterHealth.Of(_raft, _self);
-        if (health?.FurthestVoter() is not { IsNone: false } target || !_raft.TransferLeadership(target))
+        if (_raft.Successor is not { IsNone: false } target || !_raft.TransferLeadership(target))
             return false;
         Begin(request, MemberId.None, now + _options.TransferOnStopTimeout);
         _successor = target;

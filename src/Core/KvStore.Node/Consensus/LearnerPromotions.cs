@@ -30,7 +30,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
             var promotion = MembershipQueue.WithReplaced(new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id }, members);
             if (health.Lag(member.Id) > options.AutoPromoteLagEntriesMax || MembershipRules.Check(promotion, members, health, options) is not null)
                 continue;
-            return promotion.Replaces == self && IsHandedOver(health) ? null : promotion;
+            return promotion.Replaces == self && IsHandedOver() ? null : promotion;
         }
 
         return null;
@@ -40,9 +40,9 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// Before a change removes the leader, it transfers its leadership. Proposals then wait for the new leader, as in every
     /// transfer, and no follower forwards them to a leader that refuses them. The new leader finds the same learner and continues.
     /// </summary>
-    private bool IsHandedOver(ClusterHealth health)
+    private bool IsHandedOver()
     {
-        if (_handOvers == HandOversMax || health.FurthestVoter() is not { IsNone: false } next || !raft.TransferLeadership(next))
+        if (_handOvers == HandOversMax || raft.Successor is not { IsNone: false } next || !raft.TransferLeadership(next))
             return false;
         _handOvers++;
         return true;

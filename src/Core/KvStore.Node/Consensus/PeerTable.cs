@@ -98,6 +98,8 @@ internal sealed class PeerTable
         return true;
     }
 
+    public bool Knows(MemberId member, PeerFeatures feature) => (_network.FeaturesOf(member) & feature) != 0;
+
     public void TellRemoved(MemberId member, PeerSender sender, Instant now)
     {
         if (_told.TryGetValue(member, out var last) && now < last + _repeat)

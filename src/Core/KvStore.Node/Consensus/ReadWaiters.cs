@@ -70,11 +70,24 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
             _confirmed.Enqueue((state.Index, round));
     }
 
-    /// <summary>The leader changed, so raft will not answer this question.</summary>
+    /// <summary>The leader changed, so raft will not answer this question. Its reads go to the next leader (R3).</summary>
     public void OnRefused(ulong context)
     {
-        if (_rounds.Remove(context, out var round))
-            Fail(round, EtcdErrors.LeaderChanged);
+        if (!_rounds.Remove(context, out var round))
+            return;
+        // The list stays in the order of arrival, for ExpireUnasked.
+        var later = _unasked.FindIndex(waiter => waiter.Since >= round[^1].Since);
+        _unasked.InsertRange(later < 0 ? _unasked.Count : later, round);
+        round.Clear();
+        _spare.Push(round);
+    }
+
+    /// <summary>This member does not lead, so it answers no request about a lease. The caller need not wait to learn that.</summary>
+    public void FailLeaseRequests()
+    {
+        FailLeaseRequests(_unasked);
+        foreach (var (_, round) in _confirmed)
+            FailLeaseRequests(round);
     }
 
     public void OnApplied(LogIndex applied)
@@ -102,6 +115,8 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
         }
 
         _over.Clear();
+        while (_confirmed.TryPeek(out var next) && (next.Round.Count == 0 || next.Round[0].Since < before))
+            Fail(_confirmed.Dequeue().Round, EtcdErrors.Timeout);
     }
 
     public void FailAll(EtcdError error)
@@ -113,6 +128,17 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
             Fail(next.Round, error);
         Fail(_unasked, error);
         _unasked = Spare();
+    }
+
+    private void FailLeaseRequests(List<ReadWaiter> waiters)
+    {
+        foreach (var waiter in waiters)
+        {
+            if (waiter.Lease is not null)
+                lane.Failed(waiter, EtcdErrors.LeaderChanged);
+        }
+
+        Count -= waiters.RemoveAll(static waiter => waiter.Lease is not null);
     }
 
     private void ExpireUnasked(Instant before)

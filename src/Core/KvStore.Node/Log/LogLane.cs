@@ -13,7 +13,7 @@ namespace KvStore.Node;
 /// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The state of the
 /// log on disk is then unknown.
 /// </remarks>
-internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<ConsensusMessage> consensus) : ILaneHandler<LogMessage>
+internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter) : ILaneHandler<LogMessage>
 {
     private readonly WriteAheadLog _log = log;
     private readonly PeerSender _sender = sender;
@@ -35,6 +35,7 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
             switch (message)
             {
                 case LogMessage.Append append:
+                    Count(append.Entries);
                     _log.Append(append.HardState, append.Entries);
                     _afterSync.AddRange(append.AfterSync);
                     _mark = append.Mark;
@@ -61,6 +62,15 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
         Release();
         _consensus.Flush();
         _rests = _consensus.Waiting == 0;
+        meter.EndBatch();
+    }
+
+    private void Count(LogEntry[] entries)
+    {
+        long bytes = 0;
+        foreach (ref readonly var entry in entries.AsSpan())
+            bytes += entry.CostBytes;
+        meter.CountBytes(bytes);
     }
 
     private void Release()

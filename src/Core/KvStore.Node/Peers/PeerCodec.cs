@@ -24,6 +24,14 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     /// <summary>Term, index, kind and length of the smallest entry, one byte each.</summary>
     private const int EntryBytesMin = 4;
 
+    // The flags of a raft message. Older releases refuse a message with any but the first two. That is the purpose of InTermFlag:
+    // such a member would ignore the term of a forwarded proposal, and might let it be applied twice.
+    private const int RejectFlag = 1;
+    private const int ForceFlag = 2;
+    private const int FullFlag = 4;
+    private const int InTermFlag = 8;
+    private const int FitnessShift = 4;
+
     private readonly ClusterId _cluster = cluster;
     private readonly MemberId _self = self;
 
@@ -32,7 +40,7 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         Check.That(message.From == _self, "a member sends messages only in its own name");
         var writer = Begin(PeerFrameKind.Raft, message.To, SizeHint(message));
         writer.WriteByte((byte)message.Kind);
-        writer.WriteByte((byte)((message.Reject ? 1 : 0) | (message.Force ? 2 : 0)));
+        writer.WriteByte(FlagsOf(message));
         writer.WriteVarint(message.Term.Value);
         writer.WriteVarint(message.Index.Value);
         writer.WriteVarint(message.LogTerm.Value);
@@ -119,8 +127,10 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
             Kind = kind,
             From = sender,
             To = _self,
-            Reject = (flags & 1) != 0,
-            Force = (flags & 2) != 0,
+            Reject = (flags & RejectFlag) != 0,
+            Force = (flags & ForceFlag) != 0,
+            IsFull = (flags & FullFlag) != 0,
+            Fitness = (Fitness)(flags >> FitnessShift),
             Term = new Term(reader.ReadNumber()),
             Index = new LogIndex(reader.ReadNumber()),
             LogTerm = new Term(reader.ReadNumber()),
@@ -133,10 +143,14 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         };
         return !reader.IsBroken
             && kind is > RaftMessageKind.None and <= RaftMessageKind.Commit
-            && flags <= 3
+            && message.Fitness <= Fitness.Sick && flags == FlagsOf(message)
             && message.Index.Value < ulong.MaxValue - (ulong)message.Entries.Length
             && EntriesFit(message);
     }
+
+    private static byte FlagsOf(in RaftMessage message) => (byte)(
+        (message.Reject ? RejectFlag : 0) | (message.Force ? ForceFlag : 0) | (message.IsFull ? FullFlag : 0)
+        | (message.Kind == RaftMessageKind.Propose && message.LogTerm != Term.Zero ? InTermFlag : 0) | ((int)message.Fitness << FitnessShift));
 
     private static LogEntry[] ReadEntries(ref FrameReader reader)
     {

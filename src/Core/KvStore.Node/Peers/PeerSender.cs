@@ -11,8 +11,12 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
     private readonly IPeerNetwork _network = network;
 
     /// <summary>False if the queue to the member is full or the member is unknown. The message is then lost.</summary>
-    public bool Send(in RaftMessage message) =>
-        _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, _codec.Encode(message));
+    public bool Send(in RaftMessage message)
+    {
+        var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && (_network.FeaturesOf(message.To) & PeerFeatures.Fitness) == 0;
+        var frame = isTooNew ? _codec.Encode(message with { Fitness = Fitness.Fit, IsFull = false }) : _codec.Encode(message);
+        return _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, frame);
+    }
 
     public bool Send(MemberId to, SnapshotPart part) => _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
 

@@ -52,6 +52,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         _unsynced = new UnsyncedWatchers(_delivery, options);
     }
 
+    public WorkMeter Meter { get; init; } = new();
+
     /// <summary>The state at the last tick. Any thread.</summary>
     public WatchStatistics Statistics => _statistics;
 
@@ -62,6 +64,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     {
         foreach (ref readonly var message in batch)
         {
+            Meter.Count(1 + (message.Batch?.Events.Length ?? 0));
             Handle(message);
             Flush();
         }
@@ -72,6 +75,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         Flush();
         if (_unsynced.CanAdvance && !_catchUpIsPosted)
             _catchUpIsPosted = _self is not null && _self.TryPost(WatchMessage.CatchUp());
+        Meter.EndBatch();
     }
 
     private void Handle(in WatchMessage message)

@@ -142,10 +142,11 @@ public sealed class Lessor
         ref var slot = ref _leases[place];
         if (slot.ExpiryTicks <= now.Ticks)
             return RenewOutcome.Expired;
+        // Even if the answer must wait, so that the lease does not end while it does.
+        slot.ExpiryTicks = Math.Max(slot.ExpiryTicks, (now + TimeSpan.FromSeconds(slot.TtlSeconds)).Ticks);
         // A proposed checkpoint could be applied after this renewal and undo it. So the renewal needs a later checkpoint of 0 first.
         if (slot.CheckpointedSeconds > 0 || slot.CheckpointProposed)
             return RenewOutcome.CheckpointFirst;
-        slot.ExpiryTicks = Math.Max(slot.ExpiryTicks, (now + TimeSpan.FromSeconds(slot.TtlSeconds)).Ticks);
         ScheduleCheckpoint(ref slot, now);
         ttlSeconds = slot.TtlSeconds;
         return RenewOutcome.Renewed;

@@ -16,6 +16,9 @@ internal sealed class LaneRuns
     private static LaneRuns? _ofThisThread;
 
     private readonly Queue<IThreadLane> _taken = new(RunsMax);
+
+    // A taken lane that may wait for a file. It runs after the others, and there is only one, so no taken lane waits behind it.
+    private IThreadLane? _takenLast;
     private IThreadLane? _running;
     private PostingThread _poster;
     private bool _isOfLane;
@@ -30,9 +33,13 @@ internal sealed class LaneRuns
     {
         if (_running is null)
             _poster = poster;
-        if (!MayRun(policy) || _running is { PostsLast: false })
+        var mayWait = policy != LaneRunPolicy.AnyPoster;
+        if (!MayRun(policy) || _running is { PostsLast: false } || (mayWait && _takenLast is not null))
             return false;
-        _taken.Enqueue(lane);
+        if (mayWait)
+            _takenLast = lane;
+        else
+            _taken.Enqueue(lane);
         if (_running is null)
             RunTaken(null);
         return true;
@@ -44,7 +51,7 @@ internal sealed class LaneRuns
     /// <summary>Runs the taken lanes. As soon as the thread's own lane has a message, wakes the threads of the others instead.</summary>
     public void RunTaken(IThreadLane? own)
     {
-        for (var runs = 0; _taken.TryDequeue(out var lane); runs++)
+        for (var runs = 0; TakeNext() is { } lane; runs++)
         {
             if (runs < RunsMax && own is not { HasNext: true })
             {
@@ -60,11 +67,17 @@ internal sealed class LaneRuns
         _running = own;
     }
 
+    private IThreadLane? TakeNext()
+    {
+        if (!_taken.TryDequeue(out var lane))
+            (lane, _takenLast) = (_takenLast, null);
+        return lane;
+    }
+
     private bool MayRun(LaneRunPolicy policy) => policy switch
     {
         LaneRunPolicy.AnyPoster => true,
-        LaneRunPolicy.Callers => !_isOfLane && (_poster != PostingThread.Essential || _running is null),
-        LaneRunPolicy.LoneCallers => !_isOfLane && _poster == PostingThread.Caller,
+        LaneRunPolicy.Callers or LaneRunPolicy.LoneCallers => !_isOfLane && _poster == PostingThread.Caller,
         _ => false,
     };
 }

@@ -1,0 +1,23 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Sends the events of each batch to the Watch lane, unless that lane is full or stands still: waiting events keep their values in
+/// memory. The Watch lane notices a gap, and reads those events from the store. Owned by the Apply lane.
+/// </summary>
+internal sealed class EventFeed(NodeOptions options, Outbox<WatchMessage> watch, WorkMeter watchMeter)
+{
+    private long _watchBatches;
+    private long _bytesSince;
+
+    public void Send(CommittedBatch committed, long bytes)
+    {
+        var batches = watchMeter.Reading.Batches;
+        if (batches != _watchBatches)
+            (_watchBatches, _bytesSince) = (batches, 0);
+        if (committed.After != committed.Before && _bytesSince <= options.BacklogBytesMax && watch.TryPost(WatchMessage.Committed(committed)))
+            _bytesSince += bytes;
+    }
+}

@@ -1,0 +1,39 @@
+using System.Globalization;
+
+namespace KvStore.Node;
+
+/// <summary>A part of a member that has work, and has made no progress for at least an election timeout.</summary>
+public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
+{
+    /// <summary>True if a lane of this member stands still, so that its clients would be better served by another member.</summary>
+    public bool IsHang => Kind is not (StallKind.Backlog or StallKind.Commit);
+
+    /// <summary>For operators, in health checks and in the status.</summary>
+    public string Text => string.Create(CultureInfo.InvariantCulture, $"{Cause} for {(long)Duration.TotalSeconds}s");
+
+    public string Cause => Kind switch
+    {
+        StallKind.Consensus => "the consensus thread has not advanced",
+        StallKind.Log => "the write-ahead log has not synced",
+        StallKind.Apply => "applying to the store has not advanced",
+        StallKind.Watch => "sending events to watchers has not advanced",
+        StallKind.Backlog => "too many entries have waited to be applied",
+        _ => "no majority has stored new entries",
+    };
+}
+
+/// <summary>What can stall. If several do, the first is the cause of the later ones.</summary>
+public enum StallKind
+{
+    /// <summary>This lane touches no file, so only here can a restart help.</summary>
+    Consensus,
+    Log,
+    Apply,
+    Watch,
+
+    /// <summary>The Apply lane advances, but is so far behind that all writes are refused.</summary>
+    Backlog,
+
+    /// <summary>There is a leader, but entries are not committed: the disks of the other members hang.</summary>
+    Commit,
+}

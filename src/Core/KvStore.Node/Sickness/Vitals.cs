@@ -1,0 +1,89 @@
+using System.Threading;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Raft;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// The one rule for a member that makes no progress: a part that has work, and does not advance for an election timeout, is stalled.
+/// A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>;
+/// health checks, metrics and the log show the stall.
+/// </summary>
+/// <remarks>
+/// N-10: the verdict needs no lane. The thread of the ticks makes it from counters, and any thread may read it. Consensus, Apply and
+/// Watch get every tick, so they always have work.
+/// </remarks>
+internal sealed class Vitals
+{
+    private readonly NodeOptions _options;
+    private readonly StallTimer[] _timers = new StallTimer[(int)StallKind.Commit + 1];
+    private long _tickedAt;
+    private volatile Verdict _verdict = Verdict.Sound;
+
+    public Vitals(NodeOptions options)
+    {
+        _options = options;
+        for (var i = 0; i < _timers.Length; i++)
+            _timers[i] = new StallTimer(options);
+    }
+
+    public WorkMeter Consensus { get; } = new();
+
+    public WorkMeter Log { get; } = new();
+
+    public WorkMeter Apply { get; } = new();
+
+    public WorkMeter Watch { get; } = new();
+
+    public Fitness Fitness => _verdict.Fitness;
+
+    /// <summary>The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.</summary>
+    public Stall? StallAt(Instant now) => now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
+        ? new Stall(StallKind.Consensus, silence)
+        : _verdict.Stall;
+
+    public void Tick(Instant now, NodeStatus status)
+    {
+        // If the whole process was stopped, the lanes had no chance to advance.
+        var passed = now - new Instant(_tickedAt);
+        if (passed > 2 * _options.TickInterval)
+            passed = _options.TickInterval;
+        Volatile.Write(ref _tickedAt, now.Ticks);
+        Timer(StallKind.Consensus).Tick(passed, hasWork: true, Consensus.Reading);
+        Timer(StallKind.Log).Tick(passed, status.IsPersisting, Log.Reading);
+        Timer(StallKind.Apply).Tick(passed, hasWork: true, Apply.Reading);
+        Timer(StallKind.Watch).Tick(passed, hasWork: true, Watch.Reading);
+        Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
+        Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
+        var (fitness, stall) = (JudgeFitness(), FirstStall());
+        _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Sound : new Verdict(fitness, stall);
+    }
+
+    private StallTimer Timer(StallKind kind) => _timers[(int)kind];
+
+    /// <summary>A stalled Watch lane harms only this member's own clients. That is a reason not to be chosen, but none for an election.</summary>
+    private Fitness JudgeFitness()
+    {
+        var (log, apply) = (Timer(StallKind.Log), Timer(StallKind.Apply));
+        if (log.Stalled is not null || apply.Stalled is not null)
+            return Fitness.Sick;
+        return log.IsSlow || apply.IsSlow || Timer(StallKind.Watch).Stalled is not null ? Fitness.Slow : Fitness.Fit;
+    }
+
+    private Stall? FirstStall()
+    {
+        for (var i = 0; i < _timers.Length; i++)
+        {
+            if (_timers[i].Stalled is { } duration)
+                return new Stall((StallKind)i, duration);
+        }
+
+        return null;
+    }
+
+    private sealed record Verdict(Fitness Fitness, Stall? Stall)
+    {
+        public static readonly Verdict Sound = new(Fitness.Fit, Stall: null);
+    }
+}
