@@ -12,6 +12,7 @@ public sealed class LeaseClocks(SimulatedWorld world)
     private const int FastestPercent = 2;
 
     private readonly Dictionary<LeaseId, Instant> _until = [];
+    private readonly HashSet<LeaseId> _ended = [];
 
     public long Judged { get; private set; }
 
@@ -23,9 +24,12 @@ public sealed class LeaseClocks(SimulatedWorld world)
             _until[lease] = until;
     }
 
+    public bool HasEnded(LeaseId lease) => _ended.Contains(lease);
+
     /// <summary>The end of a lease is applied somewhere.</summary>
     public void OnExpired(LeaseId lease)
     {
+        _ended.Add(lease);
         if (!_until.TryGetValue(lease, out var until))
             return;
         Judged++;

@@ -10,6 +10,8 @@ internal sealed record NodeFaults
 
     public TimeSpan? DiskFullEvery { get; private init; }
 
+    public TimeSpan? HangEvery { get; private init; }
+
     /// <summary>Of a hundred ends of a process, those in which a bit of a sealed segment of the log turns.</summary>
     public int BitRotPercent { get; private init; }
 
@@ -28,6 +30,7 @@ internal sealed record NodeFaults
         {
             MembershipEvery = Sometimes(chance, 4),
             DiskFullEvery = Sometimes(chance, 15),
+            HangEvery = Sometimes(chance, 10),
             BitRotPercent = chance.Chance(1, 3) ? chance.Below(60) : 0,
             SlowLane = chance.Chance(1, 3) ? lanes[chance.Below(lanes.Length)] : null,
             SlowLaneDelay = TimeSpan.FromMilliseconds(chance.Between(1, 60)),

@@ -6,7 +6,7 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// One run of whole members: everything but gRPC and RocksDB. First anything may fail; then everything heals, and the cluster has
-/// to elect, answer and converge, with every acknowledged write in it.
+/// to elect, answer and converge, with every acknowledged write in it. Last, it has to go on serving while a minority hangs.
 /// </summary>
 public sealed class NodeRun
 {
@@ -20,6 +20,9 @@ public sealed class NodeRun
     /// <summary>After so long without a change the voters are those that every member knows.</summary>
     private static readonly TimeSpan MembershipSettled = TimeSpan.FromSeconds(10);
 
+    /// <summary>For so long after everything has healed, late frames arrive, and members count as slow.</summary>
+    private static readonly TimeSpan Aftermath = TimeSpan.FromSeconds(10);
+
     private static readonly TimeSpan SafetyPhase = TimeSpan.FromSeconds(40);
     private static readonly TimeSpan LivenessLimit = TimeSpan.FromSeconds(120);
 
@@ -30,8 +33,10 @@ public sealed class NodeRun
     /// <summary>Its own, so that what the checkers look at does not change what happens.</summary>
     private readonly Prng _sampling;
     private readonly MembershipFaults _operator;
+    private readonly SickPhase _sick;
     private readonly DurableQuorum _disks;
     private readonly AppliedVoters _voters = new();
+    private Instant _faultsEnd;
     private int _crashes;
     private long _streams;
     private long _watched;
@@ -44,6 +49,7 @@ public sealed class NodeRun
         Options = DrawOptions(World.Chance);
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
+        _sick = new SickPhase(this);
         _disks = new DurableQuorum(World, Options.WalDirectory, Options.Wal);
         Network = new SimulatedNetwork(World)
         {
@@ -116,7 +122,7 @@ public sealed class NodeRun
 
     internal void OnReply(NodeMember member, RequestId request, in Reply reply)
     {
-        if (!_operator.OnReply(request, reply))
+        if (!_operator.OnReply(request, reply) && !_sick.OnReply(request, reply))
             Clients.OnReply(member, request, reply);
     }
 
@@ -165,6 +171,8 @@ public sealed class NodeRun
 
     internal TimeSpan LaneDelay(string lane)
     {
+        if (_sick.LaneDelay(lane) is { } slow)
+            return slow;
         if (lane == "log")
             return World.Between(TimeSpan.FromMicroseconds(50), IsHealed ? TimeSpan.FromMilliseconds(2) : Plan.SlowSync + TimeSpan.FromMilliseconds(1));
         return World.Between(TimeSpan.FromMicroseconds(1), !IsHealed && lane == Faults.SlowLane ? Faults.SlowLaneDelay : TimeSpan.FromMicroseconds(200));
@@ -186,6 +194,7 @@ public sealed class NodeRun
         Repeat(Plan.DiskFaultEvery, BreakADisk);
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));
         Repeat(Plan.PauseEvery, PauseOne);
+        Repeat(Faults.HangEvery, HangOne);
         Repeat(Plan.TransferEvery, () => AnyMember().Node?.TryAsk(new RequestId(World.Chance.NextUInt64() | (1UL << 63)), new NodeRequest.TransferLeadership(AnyMember().Id)));
         World.RunUntil(new Instant(SafetyPhase.Ticks));
     }
@@ -193,17 +202,26 @@ public sealed class NodeRun
     private void RunLivenessPhase()
     {
         IsHealed = true;
+        _faultsEnd = World.Now + Aftermath;
         World.Note("everything heals");
         Network.Faults = NetworkFaults.None;
         Network.Heal();
         foreach (var member in _active)
+        {
             member.Heal();
+            member.Process?.Resume();
+        }
+
         Must(() => _active.TrueForAll(m => m.IsUp), "not every member starts again");
         var before = History.Answered;
         Must(() => History.Answered > before + 20, "the healed cluster does not answer");
         Clients.Stop();
         Must(() => _operator.IsDone, "a member is not replaced or promoted for ever");
         Must(HasConverged, "the healed cluster does not converge");
+        Must(HasSettled, "the healed cluster does not settle");
+        if (World.Failure is null)
+            _sick.Run();
+        Must(HasConverged, "the cluster does not converge after a hang");
         Must(() => _watchers.TrueForAll(static w => w.IsComplete), "watchers do not get what happened");
         if (World.Failure is not null)
             return;
@@ -211,7 +229,7 @@ public sealed class NodeRun
             Clients.ObserveAll(member);
     }
 
-    private void Must(Func<bool> condition, string otherwise)
+    internal void Must(Func<bool> condition, string otherwise)
     {
         if (World.Failure is null && !World.RunUntil(condition, LivenessLimit))
             World.Fail($"{otherwise}: {Where()}");
@@ -222,6 +240,9 @@ public sealed class NodeRun
         && _active.TrueForAll(static m => !m.Node!.Status.IsRemoved && m.IsUp)
         && _active.TrueForAll(m => m.Node!.Status.AppliedIndex == m.Node.Status.CommitIndex)
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
+
+    /// <summary>True if all members follow one leader, and no earlier fault will have an effect any more.</summary>
+    private bool HasSettled() => World.Now > _faultsEnd && Leader is { } leader && _active.TrueForAll(m => m.IsUp && m.Node!.Status.Leader == leader.Id);
 
     private string Where() => string.Join(' ', _active.Select(m =>
         $"{m.Id}:{(m.IsUp ? "up" : "down")} leader {m.Node?.Status.Leader} applied {m.Node?.Status.AppliedIndex}/{m.Node?.Status.CommitIndex} {m.Node?.Status.Quarantine}").Concat(_watchers.Select(static w => w.Where)));
@@ -240,6 +261,13 @@ public sealed class NodeRun
     {
         World.Sometimes("fault: process paused");
         AnyMember().Process?.Pause(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(6)));
+    }
+
+    private void HangOne()
+    {
+        // A stopped process cannot resume early, and has its own fault.
+        if (AnyMember().Process is { } process && Hang.Any(World.Chance) is { Lanes.Length: > 0 } hang)
+            hang.Begin(process, Hang.AnyDuration(World));
     }
 
     private void Repeat(TimeSpan? every, Action act)
@@ -271,6 +299,7 @@ public sealed class NodeRun
         ConsensusBatchMax = chance.Chance(1, 4) ? 1 : 64,
         ApplyBatchMax = chance.Chance(1, 4) ? 1 : 64,
         SweepVersionsMax = (int)chance.Between(1, 64),
+        BacklogBytesMax = chance.Chance(1, 2) ? 1L << (int)chance.Between(12, 18) : 64L << 20,
         PreVote = chance.Chance(3, 4),
         Watch = new WatchLaneOptions
         {

@@ -1,11 +1,14 @@
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
 /// <summary>A member's events: lines of the transcript, rare paths reached, and the moments at which the checkers look.</summary>
 internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
 {
+    private readonly HashSet<RequestId> _applied = [];
+
     public void Emit(in TraceEvent traceEvent)
     {
         run.World.Sometimes(traceEvent.Kind.ToString());
@@ -20,6 +23,11 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
                 break;
             case TraceKind.MembershipChanged when traceEvent.C > 0:
                 run.World.Sometimes("a member entered a joint membership");
+                break;
+            // N-12. One process applies each index once, so a request that it sees again is in the log twice.
+            case TraceKind.EntryApplied when CommandFields.TryRead(traceEvent.Data.Span, out var command) && !command.Request.IsNone:
+                if (!_applied.Add(command.Request))
+                    run.World.Fail($"member {member.Id} has applied request {command.Request} twice");
                 break;
             case TraceKind.Applied:
                 member.OnApplied(new LogIndex(traceEvent.C));

@@ -1,0 +1,129 @@
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Simulation;
+
+/// <summary>
+/// Liveness while a fault lasts (D9). In a cluster that has healed, either a minority hangs, or all members are slow. The clients of the
+/// sound members must get their answers within a bound, and no lease that is renewed may end.
+/// </summary>
+internal sealed class SickPhase(NodeRun run)
+{
+    /// <summary>An election timeout to notice, one for the election, and one for a second attempt.</summary>
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(3);
+
+    /// <summary>Without pre-votes, the timeouts are up to twice as long, and votes split again and again.</summary>
+    private static readonly TimeSpan _waitMaxWithoutPreVote = TimeSpan.FromSeconds(12);
+
+    /// <summary>Above the IDs of <see cref="NodeClients"/>.</summary>
+    private const long FirstLease = 1_000_000;
+
+    private readonly List<SteadyClient> _clients = [];
+    private string? _slowLane;
+
+    private SimulatedWorld World => run.World;
+
+    public bool OnReply(RequestId request, in Reply reply)
+    {
+        foreach (var client in _clients)
+        {
+            if (client.OnReply(request, reply))
+                return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>Null if the lane has its usual speed.</summary>
+    public TimeSpan? LaneDelay(string lane) => lane == _slowLane ? World.Between(TimeSpan.FromSeconds(1.1), TimeSpan.FromSeconds(2.5)) : null;
+
+    public void Run()
+    {
+        var voters = run.Active.Where(static member => !member.Node!.Status.IsLearner).ToList();
+        var minority = (run.Leader!.Node!.Status.Members.Count(static member => !member.IsLearner) - 1) / 2;
+        if (World.Chance.Chance(1, 8))
+            SlowDownAll(voters);
+        else if (minority == 0)
+            HangWithoutMajority(voters);
+        else
+            HangMinority(voters, 1 + World.Chance.Below(minority));
+        _clients.ForEach(static client => client.Stop());
+        run.Must(() => _clients.TrueForAll(static client => client.IsIdle), "a call gets no answer after a hang");
+    }
+
+    private void HangMinority(List<NodeMember> sound, int count)
+    {
+        var sick = new List<NodeMember>();
+        while (sick.Count < count)
+        {
+            sick.Add(sick.Count == 0 && World.Chance.Chance(2, 3) ? run.Leader! : sound[World.Chance.Below(sound.Count)]);
+            sound.Remove(sick[^1]);
+        }
+
+        BeginClients(sound);
+        var abandoned = new LeaseId(FirstLease);
+        var isGranted = false;
+        _clients[0].Grant(abandoned, () => isGranted = true);
+        run.Must(() => isGranted, "no lease is granted");
+
+        var duration = Hang.AnyDuration(World);
+        var (end, term) = (World.Now + duration, sound[0].Node!.Status.Term);
+        var isLeaderSick = sick.Exists(static member => member.Node!.Status.IsLeader);
+        sick.ForEach(member => Hang.Any(World.Chance).Begin(member.Process!, duration));
+        var waitMax = run.Options.PreVote ? _waitMax : _waitMaxWithoutPreVote;
+        while (World.Failure is null && World.Now < end)
+        {
+            World.RunUntil(World.Now + run.Options.TickInterval);
+            if (_clients.Select(static client => client.LongestWait).FirstOrDefault(wait => wait?.Time > waitMax) is var (what, time))
+                World.Fail($"a {what} at a sound member has waited for {time}, while a minority hangs");
+        }
+
+        if (!isLeaderSick && sound[0].Node!.Status.Term != term)
+            World.Fail("a follower that hangs has caused an election");
+        if (duration > waitMax + TimeSpan.FromSeconds(2 * SteadyClient.TtlSeconds))
+            MustHaveEnded(abandoned);
+    }
+
+    private void MustHaveEnded(LeaseId abandoned)
+    {
+        World.Sometimes("an abandoned lease ended during a hang");
+        if (!run.Clients.Leases.HasEnded(abandoned))
+            World.Fail("a lease that nobody renews does not end while a minority hangs");
+    }
+
+    /// <summary>With one or two voters nothing can go on, but the leases must wait, too.</summary>
+    private void HangWithoutMajority(List<NodeMember> voters)
+    {
+        BeginClients([run.Leader!]);
+        var duration = Hang.AnyDuration(World);
+        var victim = voters[World.Chance.Below(voters.Count)];
+        Hang.Any(World.Chance).Begin(victim.Process!, duration);
+        World.RunUntil(World.Now + duration + TimeSpan.FromSeconds(2));
+    }
+
+    private void SlowDownAll(List<NodeMember> voters)
+    {
+        BeginClients(voters);
+        var term = voters[0].Node!.Status.Term;
+        _slowLane = World.Chance.Chance(1, 2) ? "log" : "apply";
+        World.Sometimes("fault: all members are slow");
+        World.Note($"the {_slowLane} lanes of all members are slow");
+        World.RunUntil(World.Now + TimeSpan.FromSeconds(15));
+        if (voters.Exists(member => member.Node!.Status.Term != term))
+            World.Fail("members that are all slow have held an election");
+        _slowLane = null;
+        World.RunUntil(World.Now + TimeSpan.FromSeconds(3));
+    }
+
+    private void BeginClients(List<NodeMember> members)
+    {
+        foreach (var member in members)
+        {
+            _clients.Add(new SteadyClient(run, member));
+            _clients[^1].Begin(new LeaseId(FirstLease + _clients.Count));
+        }
+
+        run.Must(() => _clients.TrueForAll(static client => !client.Lease.IsNone), "no lease is granted");
+        World.RunUntil(World.Now + World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(1)));
+    }
+}
