@@ -89,30 +89,37 @@ public sealed class DamageTests
         harmless.Should().BeInRange(0, 11 * 7 * 8);
     }
 
-    /// <summary>D10: without a clean stop, damage to the last batch is refused or leaves a prefix of it, as a crash could have.</summary>
-    [Fact]
-    public void AnyBit_FlippedAfterCrash_RefusedOrPrefix()
+    /// <summary>D10: no later record proves that the last batch was synced, and its own zeros look like unwritten space.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AnyBit_FlippedAfterCrash_RefusedOrHarmless(bool endsWithAVote)
     {
         var fixture = new LogFixture();
         var log = fixture.Open();
-        var all = Entries(1, 12, bytes: 30);
-        log.Append(State(1), all[..6]);
+        log.Append(State(1), Entries(1, 2));
         log.Sync();
-        log.Append(null, all[6..]);
+        var zeros = new Primitives.LogEntry(new(1), new(4), Primitives.LogEntryKind.Command, new byte[1100]);
+        log.Append(null, [Entry(3), zeros]);
+        if (endsWithAVote)
+            log.Append(State(2, vote: 3, commit: 3), []);
         log.Sync();
         fixture.Disk.Kill();
         var path = fixture.Segments()[0];
         var content = fixture.Disk.ReadAll(path);
-        for (var bit = 0; bit < LastWritten(content) * 8; bit++)
+        var expected = fixture.Recover().ToString();
+        var last = LastWritten(content) - 1;
+
+        for (var bit = 0; bit < (last + 1200) * 8; bit += content[bit / 8] == 0 ? 29 : 1)
         {
             var damaged = content.ToArray();
             damaged[bit / 8] ^= (byte)(1 << (bit % 8));
-            fixture.Disk.WriteAll(path, damaged);
-            if (IsRefused(fixture))
+            // Without the only bit of its last byte, the log is exactly what a torn write leaves (D1).
+            if (damaged[last] == 0)
                 continue;
-            var entries = fixture.Recovered.Entries;
-            entries.Count.Should().BeInRange(6, 12);
-            WriteAheadLogTests.AssertSame(all[..entries.Count], entries);
+            fixture.Disk.WriteAll(path, damaged);
+            if (!IsRefused(fixture))
+                LogModel.Of(fixture.Recovered).ToString().Should().Be(expected, $"bit {bit} was not found");
         }
     }
 

@@ -67,13 +67,13 @@ internal readonly struct RecordFrame
         return checksum;
     }
 
-    /// <summary>The checksum of a header and its payload (without padding) at a position in the log.</summary>
+    /// <summary>The checksum of a header and its payload (without padding) at a position in the log. The span gives the length.</summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> headerAndPayload, ulong sequence, long offset)
     {
         Span<byte> place = stackalloc byte[24];
         BinaryPrimitives.WriteUInt64LittleEndian(place, sequence);
         BinaryPrimitives.WriteInt64LittleEndian(place[8..], offset);
-        headerAndPayload[..4].CopyTo(place[16..]);
+        BinaryPrimitives.WriteInt32LittleEndian(place[16..], headerAndPayload.Length - HeaderBytes);
         headerAndPayload[8..12].CopyTo(place[20..]);
         return Crc32C.Append(Crc32C.Of(place), headerAndPayload[12..]);
     }

@@ -61,6 +61,10 @@ internal sealed class SegmentReader
     /// <summary>True if the bytes at an offset are a valid record for that position, whatever precedes it.</summary>
     public bool IsRecordAt(long offset) => TryReadAt(offset, out _);
 
+    /// <summary>The checksum that a record at an offset must have if its payload has this length, which must fit into the file.</summary>
+    public uint ChecksumAt(long offset, int payloadLength) =>
+        RecordFrame.ChecksumOf(_window.At(offset, RecordFrame.HeaderBytes + payloadLength), _sequence, offset);
+
     /// <summary>Bytes of the file. Valid until the next call of this reader.</summary>
     public ReadOnlySpan<byte> Bytes(long offset, int count) => _window.At(offset, count);
 
@@ -71,9 +75,6 @@ internal sealed class SegmentReader
         if (behindHeader < 0)
             return false;
         frame = RecordFrame.Read(_window.At(offset, RecordFrame.HeaderBytes));
-        if (!frame.IsPlausible(offset, behindHeader))
-            return false;
-        var bytes = _window.At(offset, RecordFrame.HeaderBytes + (int)frame.PayloadLength);
-        return RecordFrame.ChecksumOf(bytes, _sequence, offset) == frame.Checksum;
+        return frame.IsPlausible(offset, behindHeader) && ChecksumAt(offset, (int)frame.PayloadLength) == frame.Checksum;
     }
 }

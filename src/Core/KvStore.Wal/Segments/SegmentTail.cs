@@ -6,11 +6,11 @@ namespace KvStore.Wal;
 /// because a quorum may rely on them.
 /// </summary>
 /// <remarks>
-/// A torn write leaves whole disk sectors unwritten, and unwritten space in a segment is zero. So the tail is damaged in three
+/// A torn write leaves whole disk sectors unwritten, and unwritten space in a segment is zero. So the tail is damaged in four
 /// cases: (1) a later valid record was written after a sync that covered the gap; (2) the record at the gap is valid but does not
-/// continue the chain; (3) the invalid record is complete, so no part is missing and none of its sectors is zero. One case remains:
-/// damage in the last batch before a crash looks like a torn write if it zeroes a sector or enlarges a length. A clean stop
-/// prevents this case by writing one more record.
+/// continue the chain; (3) the invalid record is complete, so no part is missing and none of its sectors is zero; (4) one flipped bit
+/// in its written part explains it (<see cref="FlippedBit"/>). Other damage in the last batch before a crash can look like a torn
+/// write, for example if it zeroes a sector. A clean stop prevents this by writing one more record.
 /// </remarks>
 internal readonly struct SegmentTail
 {
@@ -48,6 +48,8 @@ internal readonly struct SegmentTail
             return Damaged(end, $"synced records are missing before the valid record at offset {proof}");
         if (IsComplete(reader, lastWritten))
             return Damaged(end, "a complete record has a wrong checksum");
+        if (FlippedBit.Find(reader, lastWritten) is { } flipped && WasWritten(reader, flipped, lastWritten))
+            return Damaged(end, $"a bit of the record is flipped at offset {flipped}");
         return new SegmentTail(lastWritten + 1 - end, 0, null);
     }
 
@@ -83,6 +85,15 @@ internal readonly struct SegmentTail
         }
 
         return true;
+    }
+
+    /// <summary>False if a torn write explains the byte as well: it is among the zeros at the end, or in a sector of zeros.</summary>
+    private static bool WasWritten(SegmentReader reader, long offset, long lastWritten)
+    {
+        var sector = offset / SectorBytes * SectorBytes;
+        var from = Math.Max(sector, reader.NextOffset);
+        var to = Math.Min(sector + SectorBytes, reader.FileLength);
+        return offset <= lastWritten && reader.Bytes(from, (int)(to - from)).ContainsAnyExcept((byte)0);
     }
 
     private static long LastWrittenByte(SegmentReader reader)

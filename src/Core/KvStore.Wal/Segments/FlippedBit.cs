@@ -1,0 +1,70 @@
+using System.Numerics;
+
+namespace KvStore.Wal;
+
+/// <summary>
+/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn: its length may have grown, or its
+/// data may contain zeros like those of unwritten space. But it was written completely, so it may have been acknowledged.
+/// </summary>
+internal static class FlippedBit
+{
+    /// <summary>The polynomial of CRC-32C, with its bits reversed.</summary>
+    private const uint Polynomial = 0x82F63B78;
+
+    /// <summary>
+    /// A torn record has a random checksum, which matches one of its bits by chance: at this size once in 32,000 times. The member
+    /// would then refuse a sound log. So in larger records only the length and the checksum are searched.
+    /// </summary>
+    private const int SearchedBytesMax = 16 << 10;
+
+    // Positions in the header; see RecordFrame.
+    private const int ChecksumAt = 4;
+    private const int AfterChecksum = 8;
+
+    /// <summary>The offset of the byte with the flipped bit in the record after the reader's last one. Null if no single bit explains it.</summary>
+    public static long? Find(SegmentReader reader, long lastWritten)
+    {
+        var start = reader.NextOffset;
+        var room = Math.Min(reader.FileLength - start - RecordFrame.HeaderBytes, RecordFrame.PayloadBytesMax);
+        if (room < 0)
+            return null;
+        // The unused space of a segment is large, and reading it for each possible length would delay the start.
+        room = Math.Min(room, lastWritten - start + SearchedBytesMax);
+        var frame = RecordFrame.Read(reader.Bytes(start, RecordFrame.HeaderBytes));
+        // A header that was never written needs no search.
+        if (frame is { PayloadLength: 0, Checksum: 0 })
+            return null;
+        for (var bit = 0; bit < 32; bit++)
+        {
+            var length = frame.PayloadLength ^ (1u << bit);
+            if (length > 0 && length <= room && reader.ChecksumAt(start, (int)length) == frame.Checksum)
+                return start + (bit / 8);
+        }
+
+        if (frame.PayloadLength == 0 || frame.PayloadLength > room)
+            return null;
+        var difference = reader.ChecksumAt(start, (int)frame.PayloadLength) ^ frame.Checksum;
+        if (BitOperations.IsPow2(difference))
+            return start + ChecksumAt + (BitOperations.Log2(difference) / 8);
+        return frame.PayloadLength <= SearchedBytesMax
+            ? Search(difference, start + AfterChecksum, start + RecordFrame.HeaderBytes + frame.PayloadLength)
+            : null;
+    }
+
+    /// <summary>
+    /// A CRC is linear, so the difference that a flipped bit makes depends only on its distance from the end. For the last bit it is the
+    /// polynomial, and each bit before that takes one more step of the division.
+    /// </summary>
+    private static long? Search(uint difference, long from, long to)
+    {
+        var ofBit = Polynomial;
+        for (var bit = (to * 8) - 1; bit >= from * 8; bit--)
+        {
+            if (ofBit == difference)
+                return bit / 8;
+            ofBit = (ofBit >> 1) ^ ((ofBit & 1) * Polynomial);
+        }
+
+        return null;
+    }
+}
