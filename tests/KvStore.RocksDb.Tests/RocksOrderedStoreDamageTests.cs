@@ -35,12 +35,49 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
             var damaged = (byte[])original.Clone();
             damaged[prng.Below(damaged.Length)] ^= (byte)(1 << prng.Below(8));
             File.WriteAllBytes(table, damaged);
-            if (!ReadsRightOrThrowsCorrupt())
+            if (!ReadsRightOrThrowsCorrupt(mayBeEmpty: false))
                 detected++;
         }
 
         // Damage is harmless in properties and trailer bytes that reads do not use.
         detected.Should().BeInRange(40, 48);
+    }
+
+    /// <summary>
+    /// RocksDB takes a record of its manifest whose length has grown for an unfinished one. The store is then as before that flush, and a
+    /// member applies its log again or says that entries are missing.
+    /// </summary>
+    [Fact]
+    public void Manifest_OneBitFlippedAnywhere_IsCorruptOrAWholeState()
+    {
+        var files = Directory.GetFiles(_directory).ToDictionary(static path => path, File.ReadAllBytes, StringComparer.Ordinal);
+        var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;
+        var detected = 0;
+        for (var at = 0; at < files[manifest].Length; at += 7)
+        {
+            Array.ForEach(Directory.GetFiles(_directory), File.Delete);
+            foreach (var (path, content) in files)
+                File.WriteAllBytes(path, content);
+            var damaged = (byte[])files[manifest].Clone();
+            damaged[at] ^= (byte)(1 << (at % 8));
+            File.WriteAllBytes(manifest, damaged);
+            if (!ReadsRightOrThrowsCorrupt(mayBeEmpty: true))
+                detected++;
+        }
+
+        detected.Should().BeGreaterThan(files[manifest].Length / 7 / 2);
+    }
+
+    [Fact]
+    public async Task Manifest_WithTheTypeOfARecycledLog_IsCorruptAndDoesNotHang()
+    {
+        var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;
+        var content = await File.ReadAllBytesAsync(manifest);
+        var second = 7 + BitConverter.ToUInt16(content, 4);
+        content[second + 6] ^= 4;
+        await File.WriteAllBytesAsync(manifest, content);
+
+        (await Task.Run(OpenFailure).WaitAsync(TimeSpan.FromSeconds(30))).Should().Be(StorageFailure.Corrupt);
     }
 
     [Theory]
@@ -82,12 +119,14 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     private StorageFailure OpenFailure() =>
         Invoking(() => RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small)).Should().ThrowExactly<StorageException>().Which.Failure;
 
-    private bool ReadsRightOrThrowsCorrupt()
+    private bool ReadsRightOrThrowsCorrupt(bool mayBeEmpty)
     {
         try
         {
             using var store = RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small);
-            AssertComplete(store);
+            using var scan = store.Scan([], []);
+            if (!mayBeEmpty || scan.MoveNext())
+                AssertComplete(store);
             return true;
         }
         catch (StorageException damage)

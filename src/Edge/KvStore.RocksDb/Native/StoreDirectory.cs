@@ -12,10 +12,17 @@ internal static class StoreDirectory
     public static void Prepare(string directory) =>
         Translated(() =>
         {
-            Directory.CreateDirectory(directory);
+            // RocksDB lets everybody read its files, so their directory must keep other users out.
+            if (OperatingSystem.IsWindows())
+                Directory.CreateDirectory(directory);
+            else
+                Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
             var current = Path.Combine(directory, "CURRENT");
             if (!File.Exists(current) && Directory.EnumerateFiles(directory, "*.sst").Any())
                 throw new StorageException(StorageFailure.Corrupt, $"{current} is missing, but its directory contains tables");
+            // If CURRENT names no file, RocksDB reports that.
+            if (File.Exists(current) && Path.Combine(directory, File.ReadAllText(current).TrimEnd()) is var manifest && File.Exists(manifest))
+                ManifestCheck.Run(manifest);
         });
 
     public static void Delete(string directory) =>
