@@ -47,8 +47,8 @@ public sealed class EtcdServices : IDisposable
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
-        var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures, options);
-        var membership = new MembershipService(node, nodeCalls, proposals, progress, headers, options);
+        var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
+        var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
         var maintenance = new MaintenanceService(node, nodeCalls, quota, headers, measures, options);
         var auth = new AuthService(node, nodeCalls, _passwords, headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);

@@ -28,13 +28,11 @@ public sealed class MemberIdentityTests
         first.Members.Single(m => m.Name == "a").PeerUrls.Should().Equal("http://a:1", "http://a:2");
     }
 
-    /// <summary>C2: the same address added again is another member.</summary>
     [Fact]
-    public void AddedMember_GetsAnIdOfItsTime()
+    public void AddedMember_GetsAnIdOfItsNumber()
     {
-        var first = MemberIdentity.OfAdded(["http://a:1"], 1_700_000_000);
-        var again = MemberIdentity.OfAdded(["http://a:1"], 1_700_000_001);
-        again.Should().NotBe(first);
-        MemberIdentity.OfAdded(["http://a:1"], 1_700_000_000).Should().Be(first);
+        var first = MemberIdentity.OfAdded(["http://a:1"], 1);
+        MemberIdentity.OfAdded(["http://a:1"], 2).Should().NotBe(first);
+        MemberIdentity.OfAdded(["http://a:1"], 1).Should().Be(first);
     }
 }

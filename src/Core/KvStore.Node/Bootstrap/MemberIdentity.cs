@@ -16,11 +16,10 @@ public static class MemberIdentity
     public static MemberId OfFounder(IReadOnlyList<string> peerUrls, string token) => Of(peerUrls, token);
 
     /// <summary>
-    /// The id of a member that is added to a running cluster: a hash of its sorted peer URLs and the time. So a member that is
-    /// added again gets a new id (C2).
+    /// The id of a member that is added to a running cluster: a hash of its sorted peer URLs and a random number. So a member that is
+    /// added again gets a new id (C2). etcd takes the time in seconds instead, which can repeat (R18).
     /// </summary>
-    public static MemberId OfAdded(IReadOnlyList<string> peerUrls, long unixSeconds) =>
-        Of(peerUrls, unixSeconds.ToString(CultureInfo.InvariantCulture));
+    public static MemberId OfAdded(IReadOnlyList<string> peerUrls, ulong drawn) => Of(peerUrls, drawn.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>The id of a cluster: a hash of the ids of its founding members.</summary>
     public static ClusterId OfCluster(IEnumerable<MemberId> founders)

@@ -116,7 +116,7 @@ public sealed class MemberTable
         switch (step.Kind)
         {
             case MembershipStep.Types.Kind.AddVoter or MembershipStep.Types.Kind.AddLearner:
-                // Check the addresses first. An id is computed from the addresses and the time in seconds, so an existing id is
+                // Check the addresses first. Earlier releases compute an id from the addresses and the time, so an existing id is
                 // only a consequence of equal addresses.
                 if (HasUrlOf(step.Member))
                     return EtcdErrors.PeerUrlExists;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
 using Grpc.Core;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
@@ -12,7 +13,7 @@ using static KvStore.Protocol.Etcd.Cluster;
 namespace KvStore.Api;
 
 /// <summary>The Cluster service. As in etcd, its response headers have revision zero.</summary>
-internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCalls promotion, MembershipProposals proposals, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCalls promotion, MembershipProposals proposals, ResponseHeaders headers, ServiceMeasures measures)
     : ClusterBase
 {
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
@@ -31,7 +32,7 @@ internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCal
     {
         if (!PeerUrls.TryRead(request.PeerURLs, out var urls))
             throw EtcdErrors.MemberBadUrls.ToException();
-        var id = MemberIdentity.OfAdded(urls, options.Time.GetUtcNow().ToUnixTimeSeconds());
+        var id = PeerUrls.NewMemberId(urls);
         await CheckRootAsync(context).ConfigureAwait(false);
         var kind = request.IsLearner ? MembershipRequestKind.AddLearner : MembershipRequestKind.AddVoter;
         var reply = await ChangeAsync(kind, id, urls, context).ConfigureAwait(false);
@@ -92,4 +93,8 @@ internal static class PeerUrls
         urls = read.Count > 0 && read.Count == texts.Count ? read : null;
         return urls is not null;
     }
+
+    /// <summary>An id for a member with these URLs that the cluster has not had before.</summary>
+    public static MemberId NewMemberId(IReadOnlyList<string> urls) =>
+        MemberIdentity.OfAdded(urls, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 }

@@ -13,7 +13,7 @@ namespace KvStore.Api;
 /// The Membership service, which etcd does not have (ADR 0015). It adds learners that the leader promotes automatically, also to replace a
 /// voter, and reports their progress. Like changes in the Cluster service, it needs the root role.
 /// </summary>
-internal sealed class MembershipService(IKvNode node, NodeCalls calls, MembershipProposals proposals, ClusterProgress progress, ResponseHeaders headers, ApiOptions options)
+internal sealed class MembershipService(IKvNode node, NodeCalls calls, MembershipProposals proposals, ClusterProgress progress, ResponseHeaders headers)
     : MembershipBase
 {
     public override async Task<JoinResponse> Join(JoinRequest request, ServerCallContext context)
@@ -57,14 +57,14 @@ internal sealed class MembershipService(IKvNode node, NodeCalls calls, Membershi
     }
 
     /// <summary>The change that is still missing; null if the learner exists as requested or is already promoted.</summary>
-    private MembershipRequest? Missing(Member? owner, JoinRequest request, IReadOnlyList<string> urls)
+    private static MembershipRequest? Missing(Member? owner, JoinRequest request, IReadOnlyList<string> urls)
     {
         if (owner is { IsLearner: false } || (owner is { AutoPromote: true } && owner.Replaces.Value == request.Replaces))
             return null;
         return new MembershipRequest
         {
             Kind = owner is null ? MembershipRequestKind.AddLearner : MembershipRequestKind.Adopt,
-            Member = owner?.Id ?? MemberIdentity.OfAdded(urls, options.Time.GetUtcNow().ToUnixTimeSeconds()),
+            Member = owner?.Id ?? PeerUrls.NewMemberId(urls),
             PeerUrls = owner is null ? urls : [],
             AutoPromote = true,
             Replaces = new MemberId(request.Replaces),
