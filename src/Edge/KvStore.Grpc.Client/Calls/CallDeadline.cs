@@ -8,7 +8,7 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
     private CancellationTokenSource? _timer;
     private CancellationTokenSource? _either;
 
-    /// <summary>Ends a wait. The timer is made at the first use, which must not be concurrent; most unary calls never need it.</summary>
+    /// <summary>Ends the call and its waits. The timer is made at the first use, which must not be concurrent.</summary>
     public CancellationToken Token
     {
         get
@@ -20,14 +20,14 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
         }
     }
 
-    /// <summary>The token for a call of the package. Its own timer for <see cref="Utc"/> is enough, unless the clock is not the system's.</summary>
-    public CancellationToken PackageToken => time == TimeProvider.System ? caller : Token;
-
     public bool IsCanceled => caller.IsCancellationRequested;
 
     public bool HasPassed => HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
 
-    /// <summary>The deadline in the form that the package needs: wall-clock time.</summary>
+    /// <summary>
+    /// The deadline as the package needs it for its header. Its timer is not enough: if the system's clock is set back during the call,
+    /// it waits that much longer (R18).
+    /// </summary>
     public DateTime? Utc => HasLimit ? DateTime.UtcNow + Left : null;
 
     private bool HasLimit => _limit != Timeout.InfiniteTimeSpan;

@@ -1,0 +1,39 @@
+using System.Text.RegularExpressions;
+
+namespace KvStore.Architecture.Tests;
+
+/// <summary>
+/// R18: the system's clock can jump, so a member measures time with the monotonic clock. <see cref="BannedCallsTests"/> covers Core.
+/// </summary>
+public sealed partial class WallClockTests
+{
+    /// <summary>The files that read the system's clock, and what they need it for.</summary>
+    private static readonly Dictionary<string, string> _explained = new(StringComparer.Ordinal)
+    {
+        ["AuditLine.cs"] = "a date that is written",
+        ["AuditQueue.cs"] = "a date that is written",
+        ["CallRecorder.cs"] = "a date that is written",
+        ["SlowRequests.cs"] = "a date that is written",
+        ["TraceMetrics.cs"] = "a date that is written",
+        ["OldLogFiles.cs"] = "names and ages of old log files",
+        ["CertificateCheck.cs"] = "certificates contain dates",
+        ["CertificateExpiry.cs"] = "certificates contain dates",
+        ["SelfSignedCertificates.cs"] = "certificates contain dates",
+        ["TlsSetup.cs"] = "certificates contain dates",
+        ["JwtTokens.cs"] = "signed tokens contain dates",
+        ["SpaceRelease.cs"] = "compares with the times of directories, to save a look at them",
+        ["CallDeadline.cs"] = "the gRPC package takes a deadline as a date; a timer of our own ends the call",
+    };
+
+    [Fact]
+    public void Member_ReadsTheWallClock_OnlyForDates()
+    {
+        var readers = from file in Checkout.Sources("src/Edge").Concat(Checkout.Sources("src/Apps/KvStore.Server"))
+                      where ReadPattern().IsMatch(File.ReadAllText(file))
+                      select Path.GetFileName(file);
+        readers.Should().BeEquivalentTo(_explained.Keys);
+    }
+
+    [GeneratedRegex(@"\bDateTime(Offset)?\.(UtcNow|Now|Today)\b|\bGet(Utc|Local)Now\b")]
+    private static partial Regex ReadPattern();
+}
