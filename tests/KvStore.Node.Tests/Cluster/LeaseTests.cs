@@ -1,3 +1,4 @@
+using System.Globalization;
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -94,6 +95,75 @@ public sealed class LeaseTests
         var follower = cluster.Members.First(member => member != leader);
         cluster.AwaitOk(follower, follower.Propose(CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = Lease }.ToByteArray()));
         KeepAlive(cluster, leader).TTL.Should().Be(0);
+    }
+
+    /// <summary>L11: a follower answers the grant before the leader has applied it, and passes the first renewal to that leader.</summary>
+    [Fact]
+    public void KeepAlive_RightAfterAGrantThroughAFollower_FindsTheLease()
+    {
+        var cluster = TestCluster.Found(3, seed: 7);
+        var leader = cluster.Leader();
+        cluster.Run(TimeSpan.FromSeconds(1));
+        leader.Process.LaneDelay = static lane => TimeSpan.FromMilliseconds(lane == "log" ? 200 : 0.05);
+        var follower = cluster.Members.First(member => member != leader);
+        Grant(cluster, follower, ttl: 60);
+        leader.Node!.Applied.Leases.Should().Be(0, "the leader's disk is behind");
+
+        KeepAlive(cluster, leader).TTL.Should().Be(60);
+    }
+
+    /// <summary>L5: the time was last saved after ten minutes. The minute since then is given again, and an election timeout.</summary>
+    [Fact]
+    public void RemainingTime_AfterAllLosePower_IsThatOfTheLastFiveMinutes()
+    {
+        var cluster = TestCluster.Found(3, seed: 8);
+        Grant(cluster, cluster.Leader(), ttl: 3600);
+        cluster.Run(TimeSpan.FromMinutes(11));
+
+        foreach (var member in cluster.Members)
+            member.LosePower();
+        foreach (var member in cluster.Members)
+            member.Start();
+        var leader = cluster.Leader();
+
+        TimeToLive(cluster, leader).TTL.Should().BeInRange(3000, 3001);
+        KeepAlive(cluster, leader).TTL.Should().Be(3600);
+        leader.LosePower();
+        TimeToLive(cluster, cluster.Leader()).TTL.Should().BeInRange(3600, 3601);
+    }
+
+    /// <summary>
+    /// L10: a new leader lets all leases end in the same instant. Consensus gets their revocations a group at a time, so its work between
+    /// two heartbeats does not grow with their number.
+    /// </summary>
+    [Theory]
+    [InlineData(0.05)]
+    [InlineData(400)]
+    public void Leases_EndingInOneInstant_LeaveRoomForHeartbeatsAndPuts(double syncMillis)
+    {
+        const int Group = 1_000;
+        var count = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_LEASES") ?? "10000", CultureInfo.InvariantCulture);
+        var cluster = TestCluster.Found(3, seed: 9);
+        var first = cluster.Leader();
+        for (var lease = 1; lease <= count; lease++)
+        {
+            var grant = first.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = 10 }.ToByteArray());
+            if (lease % Group == 0)
+                cluster.AwaitOk(first, grant);
+        }
+
+        first.Kill();
+        var leader = cluster.Leader();
+        var term = leader.Status.Term;
+        foreach (var member in cluster.Alive)
+            member.Process.LaneDelay = lane => TimeSpan.FromMilliseconds(lane == "log" ? syncMillis : 0.05);
+        cluster.Until(() => leader.Node!.Applied.Leases < count, "the first revocations");
+        cluster.AwaitOk(leader, leader.Put("a", "1"));
+
+        leader.Node!.Applied.Leases.Should().BeGreaterThanOrEqualTo(count - (4 * Group), "a put waits only for the groups before it");
+        while (leader.Node.Applied.Leases is > 0 and var left)
+            cluster.Until(() => leader.Node.Applied.Leases < left, "the next revocations");
+        (leader.Status.IsLeader, leader.Status.Term).Should().Be((true, term));
     }
 
     /// <summary>L5: leader after leader, restart after restart: the lease lives while it is kept, and ends when it is not.</summary>

@@ -34,6 +34,7 @@ internal sealed class PrimaryLessor(
     private Term? _leads;
     private Instant _wakesAt;
     private LeaseId _lastOfSlice;
+    private Instant _sliceIsLostAt;
 
     private Lessor Leases => _applier!.Leases;
 
@@ -75,7 +76,8 @@ internal sealed class PrimaryLessor(
     {
         if (!Leases.IsPrimary)
             return;
-        RevokeExpired(now);
+        if (_lastOfSlice == default || now >= _sliceIsLostAt)
+            RevokeExpired(now);
         var due = Leases.CheckpointsDue(now, _checkpoints);
         if (due > 0)
             Propose(CommandWriter.LeaseCheckpoints(_checkpoints.AsSpan(0, due)));
@@ -91,13 +93,15 @@ internal sealed class PrimaryLessor(
 
     /// <summary>
     /// Proposes the revocation of a group of expired leases. If there are more, the next group follows when this one is applied, or
-    /// at the next tick if it was lost. So client calls are handled in between (L10).
+    /// after an election timeout if it was lost. So groups do not pile up before a slow disk or store, and client calls are
+    /// handled in between (L10).
     /// </summary>
     private void RevokeExpired(Instant now)
     {
         var expired = Leases.Expired(now, _expired);
         var isFull = expired == _expired.Length;
         _lastOfSlice = isFull ? _expired[^1] : default;
+        _sliceIsLostAt = now + _options.ElectionTimeout;
         for (var i = 0; i < expired; i++)
             Propose(CommandWriter.LeaseRevoke(_expired[i]));
         if (!isFull)
