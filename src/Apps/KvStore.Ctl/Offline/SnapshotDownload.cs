@@ -46,10 +46,13 @@ internal sealed class SnapshotDownload
     private async Task<string> WriteAsync(KvClient client, string part, CancellationToken stopping)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        await using var file = new FileStream(part, FileMode.Create, FileAccess.Write);
-        // The file contains all keys, so only its owner may read it.
+        // The file contains all keys. It is private from its creation on, because a user who has opened it can go on reading.
+        var created = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
-            File.SetUnixFileMode(file.SafeFileHandle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            created.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        if (File.Exists(part))
+            File.Delete(part);
+        await using var file = new FileStream(part, created);
         var version = "";
         ReadOnlyMemory<byte> before = default;
         await foreach (var piece in client.Maintenance.SnapshotAsync(stopping).ConfigureAwait(false))

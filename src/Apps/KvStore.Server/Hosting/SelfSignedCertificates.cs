@@ -38,6 +38,7 @@ internal static class SelfSignedCertificates
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var certificate = Make(key, [.. endpoints.Select(endpoint => endpoint.Host).Distinct(StringComparer.Ordinal)], now, options.SelfSignedYears);
         var folder = Path.GetDirectoryName(files.Certificate)!;
+        new OsFileSystem().CreateDirectory(Path.GetDirectoryName(folder)!);
         OsFileSystem.PrepareDataDirectory(folder);
         Write(files.Key, key.ExportECPrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());

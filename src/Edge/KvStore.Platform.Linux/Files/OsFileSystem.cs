@@ -31,7 +31,7 @@ public sealed class OsFileSystem : IFileSystem
 
     /// <summary>
     /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). Refuses a directory of
-    /// another user. True if an existing directory was accessible to others.
+    /// another user, unless the caller is root. True if an existing directory was accessible to others.
     /// </summary>
     public static bool PrepareDataDirectory(string path) => Guard("prepare", path, () =>
     {

@@ -1,0 +1,50 @@
+using System.Runtime.Versioning;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// CVE-2020-15113: etcd used a directory that existed with the permissions that it had. Every directory that a member creates is
+/// private, too, so its data stays closed if the data directory is opened later.
+/// </summary>
+[UnsupportedOSPlatform("windows")]
+public sealed class PrivateDataTests
+{
+    private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    private const UnixFileMode Open = (UnixFileMode)0b111_111_111;
+
+    [Fact]
+    public async Task Directories_ThatWereOpenToAll_AreClosedByAStartAndByARestore()
+    {
+        using var folder = new TestFolder();
+        var (data, log, restored) = (MakeOpen(folder, "data"), MakeOpen(folder, "log"), MakeOpen(folder, "restored"));
+        var (snapshot, restoredLog) = (folder.Combine("snapshot.db"), folder.Combine("restored-log"));
+        using var member = ServerProcess.OneMember(Checkout.Server, data, "--wal-dir", log, "--peer-auto-tls");
+        member.Start();
+        await member.UntilReadyAsync();
+
+        await CtlAsync("--endpoints", member.Endpoint, "--dial-timeout=1m", "snapshot", "save", snapshot);
+        await CtlAsync("snapshot", "restore", snapshot, "--data-dir", restored, "--wal-dir", restoredLog);
+        await member.TerminateAsync();
+
+        member.Process.Errors.Should().Contain("other users could access the data directory");
+        var directories = new[] { data, log, restored, restoredLog }
+            .SelectMany(static top => Directory.GetDirectories(top, "*", SearchOption.AllDirectories).Prepend(top)).ToList();
+        directories.Should().Contain([Path.Combine(data, "member/snap/db-0"), Path.Combine(data, "fixtures/peer")]);
+        directories.Where(static directory => File.GetUnixFileMode(directory) != Private).Should().BeEmpty();
+        File.GetUnixFileMode(snapshot).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+    }
+
+    private static string MakeOpen(TestFolder folder, string name)
+    {
+        var path = Directory.CreateDirectory(folder.Combine(name)).FullName;
+        File.SetUnixFileMode(path, Open);
+        return path;
+    }
+
+    private static async Task CtlAsync(params string[] words)
+    {
+        var result = await ChildProcess.RunAsync(Checkout.Ctl, words);
+        result.ExitCode.Should().Be(0, result.Errors);
+    }
+}
