@@ -33,7 +33,7 @@ usage() {
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
                                 `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
-                                `bench top` measures what the recording for `kvctl top` costs
+                                `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
 ./build.sh package arm64        on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
@@ -216,7 +216,7 @@ lint() {
 
 bench() {
   local project=tests/KvStore.Benchmarks
-  if [ "${1:-}" = inner ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
+  if [ "${1:-}" = inner ] || [ "${1:-}" = index ]; then build "$project"; exec "$BENCHMARKS" "$@"; fi
   local fetching
   fetch_peers
   fresh_server "$project"

@@ -7,6 +7,7 @@ try
     return args switch
     {
         ["inner", .. var rest] => InnerRun.Run(rest),
+        ["index"] => new MvccFigures(Console.Out).Run(),
         [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(endpoint, prefix, int.Parse(count, CultureInfo.InvariantCulture)).ConfigureAwait(false),
         ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
         ["--server", var server, "top", .. var rest] => await new TopRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),

@@ -33,40 +33,6 @@ public sealed class ListWorkload(string name, RangeRequest request, CallOptions 
         new UnaryClient(plan.ChannelOf(number), options, () => (RangeWorkload.Path, _encoded));
 }
 
-/// <summary>
-/// Reads all keys of a key space page by page, as clients without RangeStream do. One call reads all pages, at one revision. The first key of each page
-/// is calculated, so that answers need not be decoded.
-/// </summary>
-/// <param name="keys">The existing keys.</param>
-/// <param name="pageKeys">The number of keys in a page.</param>
-/// <param name="options">The options of the calls.</param>
-public sealed class PagedWorkload(KeySpace keys, long pageKeys, CallOptions options) : IWorkload
-{
-    public string Name => "pages";
-
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(plan.ChannelOf(number), keys, pageKeys, options);
-
-    private sealed class Client(GrpcChannel channel, KeySpace keys, long pageKeys, CallOptions options) : ILoadClient
-    {
-        public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
-        {
-            var first = await channel.UnaryAsync(RangeWorkload.Path, new RangeRequest { Key = keys.Key(0), KeysOnly = true }, RangeResponse.Parser, options, cancellationToken).ConfigureAwait(false);
-            long bytes = 0;
-            for (long begin = 0; begin < keys.Count; begin += pageKeys)
-            {
-                var page = new RangeRequest { Key = keys.Key(begin), RangeEnd = keys.End, Limit = pageKeys, Revision = first.Header.Revision };
-                bytes += await channel.UnaryAsync(RangeWorkload.Path, page.ToByteArray(), static answer => answer.Length, options, cancellationToken).ConfigureAwait(false);
-            }
-
-            return bytes;
-        }
-
-        public void Dispose()
-        {
-        }
-    }
-}
-
 /// <summary>Reads a range with RangeStream, without decoding the answers.</summary>
 public sealed class RangeStreamWorkload(RangeRequest request, CallOptions options) : IWorkload
 {

@@ -1,7 +1,7 @@
 using System.Buffers;
 using KvStore.Platform;
 
-namespace KvStore.Mvcc.Tests;
+namespace KvStore.Benchmarks;
 
 /// <summary>Takes every write and keeps only the <c>k</c> rows it is told to, so that the figures are those of the index alone.</summary>
 internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) : IOrderedStore

@@ -1,56 +1,57 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.RocksDb;
 
-namespace KvStore.Mvcc.Tests;
+namespace KvStore.Benchmarks;
 
-/// <summary>
-/// Figures of the index at a million keys, for docs/internals/PERFORMANCE.md. Not a test: it asserts nothing and runs only when asked,
-/// <c>KVSTORE_FIGURES=1 tests/KvStore.Mvcc.Tests/bin/Release/net10.0/KvStore.Mvcc.Tests -class '*MvccFigures' -showLiveOutput</c>.
-/// </summary>
-public sealed class MvccFigures(ITestOutputHelper output)
+/// <summary>The command <c>index</c>: figures of the key index at a million keys, for docs/internals/PERFORMANCE.md.</summary>
+internal sealed class MvccFigures(TextWriter output)
 {
     private const int KeyCount = 1_000_000;
     private const int Puts = 1_000_000;
 
-    [Fact]
-    public void Index_AMillionKeys_Figures()
+    public int Run()
     {
-        if (Environment.GetEnvironmentVariable("KVSTORE_FIGURES") != "1")
-            return;
+        IndexAlone();
+        WithRocksDb();
+        return 0;
+    }
+
+    private void IndexAlone()
+    {
         var rows = new List<(byte[], byte[])>(KeyCount);
         var disk = new DiscardingStore(rows) { Keep = true };
-        var store = MvccStore.Open(disk, new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(disk, new MvccOptions(), NoTrace.Instance);
         var keys = MakeKeys();
         Say("load in random order, batches of 64", () => Write(store, keys, KeyCount, 64, new Prng(1), sequential: true));
         disk.Keep = false;
         rows.Sort((left, right) => left.Item1.AsSpan().SequenceCompareTo(right.Item1));
-        Memory(store);
+        var before = HeldBytes();
         foreach (var batch in new[] { 1, 64 })
             Say($"update random keys, batches of {batch}", () => Write(store, keys, Puts, batch, new Prng(2), sequential: false));
         using (store.OpenView())
             Say("the same with a view open from the start, batches of 1", () => Write(store, keys, Puts, 1, new Prng(3), sequential: false));
-        Memory(store);
+        Memory("further version", before, 3 * Puts);
         Reads(store, keys);
         Sweep(store);
-        Memory(store);
         Start(disk);
+        GC.KeepAlive(store);
+        GC.KeepAlive(keys);
     }
 
-    [Fact]
-    public void Rocks_AMillionKeys_Figures()
+    private void WithRocksDb()
     {
-        if (Environment.GetEnvironmentVariable("KVSTORE_FIGURES") != "1")
-            return;
         var directory = Directory.CreateTempSubdirectory("kvstore-figures-");
         try
         {
             var keys = MakeKeys();
             using (var rocks = RocksOrderedStore.Open(directory.FullName, new RocksStoreOptions()))
             {
-                var store = MvccStore.Open(rocks, new MvccOptions(), new SilentTrace());
+                var store = MvccStore.Open(rocks, new MvccOptions(), NoTrace.Instance);
                 Say("RocksDB: load in random order, batches of 64", () => Write(store, keys, KeyCount, 64, new Prng(1), sequential: true));
                 Say("RocksDB: update random keys, batches of 64", () => Write(store, keys, KeyCount / 4, 64, new Prng(2), sequential: false));
                 Say("RocksDB: update random keys, batches of 1", () => Write(store, keys, KeyCount / 4, 1, new Prng(3), sequential: false));
@@ -59,7 +60,7 @@ public sealed class MvccFigures(ITestOutputHelper output)
 
             using var reopened = RocksOrderedStore.Open(directory.FullName, new RocksStoreOptions());
             var start = Stopwatch.GetTimestamp();
-            var restarted = MvccStore.Open(reopened, new MvccOptions(), new SilentTrace());
+            var restarted = MvccStore.Open(reopened, new MvccOptions(), NoTrace.Instance);
             output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"RocksDB: start with 1,500,000 versions: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"));
             restarted.Writer.ScheduleCompact(restarted.Writer.Current);
             restarted.Writer.Commit();
@@ -121,15 +122,10 @@ public sealed class MvccFigures(ITestOutputHelper output)
             $"{what}: {Micros(ticks.Sum()) * 1000 / (ticks.Length * perCommit):f0} ns/put; commit p50 {Micros(ticks[ticks.Length / 2]):f1} us, p99 {Micros(ticks[ticks.Length * 99 / 100]):f1}, p99.9 {Micros(ticks[ticks.Length * 999L / 1000]):f1}, p99.99 {Micros(ticks[ticks.Length * 9999L / 10000]):f1}, max {Micros(ticks[^1]):f0}; {allocated / (ticks.Length * perCommit)} B garbage/put; collector pauses {pause.TotalMilliseconds:f1} ms"));
     }
 
-    private void Memory(MvccStore store)
-    {
-        var slabs = store.State.Slabs;
-        var leaves = (long)slabs.Leaves.Capacity * System.Runtime.CompilerServices.Unsafe.SizeOf<Leaf>();
-        var inners = (long)slabs.Inners.Capacity * System.Runtime.CompilerServices.Unsafe.SizeOf<Inner>();
-        var records = (long)slabs.Records.Capacity * System.Runtime.CompilerServices.Unsafe.SizeOf<VersionRecord>();
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"memory: leaves {slabs.Leaves.Used}/{slabs.Leaves.Capacity} = {leaves >> 20} MiB, inners {slabs.Inners.Used} = {inners >> 20} MiB, records {slabs.Records.Used} = {records >> 20} MiB, keys {slabs.Keys.CapacityBytes >> 20} MiB; {(leaves + inners + records + slabs.Keys.CapacityBytes) / (double)KeyCount:f0} B/key; height {store.State.Tree.Root.Height}"));
-    }
+    private void Memory(string each, long before, int count) =>
+        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"memory for each {each}: {(HeldBytes() - before) / count} B"));
+
+    private static long HeldBytes() => GC.GetTotalMemory(forceFullCollection: true);
 
     private void Reads(MvccStore store, byte[][] keys)
     {
@@ -179,10 +175,12 @@ public sealed class MvccFigures(ITestOutputHelper output)
 
     private void Start(DiscardingStore disk)
     {
+        var before = HeldBytes();
         var start = Stopwatch.GetTimestamp();
-        var store = MvccStore.Open(disk, new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(disk, new MvccOptions(), NoTrace.Instance);
         output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"start: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"));
-        Memory(store);
+        Memory("key", before, KeyCount);
+        GC.KeepAlive(store);
     }
 
     /// <summary>

@@ -1,0 +1,37 @@
+using Google.Protobuf;
+using KvStore.Grpc.Client;
+using KvStore.Load;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Benchmarks;
+
+/// <summary>Writes all keys of a key space in large transactions, to fill a store quickly. Every value is different.</summary>
+internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWorkload
+{
+    /// <summary>Maximum number of puts in a transaction. Servers allow 128 operations by default.</summary>
+    public const int PutsMax = 100;
+
+    /// <summary>Size of the values in a transaction. Servers allow 1.5 MiB by default, but such a large transaction would delay others.</summary>
+    private const int BatchBytes = 256 * 1024;
+
+    private readonly int _puts = Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);
+    private long _next = -1;
+
+    public string Name => "batches of puts";
+
+    /// <summary>The number of calls that write every key once.</summary>
+    public long Calls => (keys.Count + _puts - 1) / _puts;
+
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
+        new UnaryClient(plan.ChannelOf(number), options, () => (TxnWorkload.Path, Batch(Interlocked.Increment(ref _next) % Calls, random)));
+
+    internal byte[] Batch(long number, Prng random)
+    {
+        var request = new TxnRequest();
+        var end = Math.Min(keys.Count, (number + 1) * _puts);
+        for (var key = number * _puts; key < end; key++)
+            request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = keys.Key(key), Value = keys.Value(random) } });
+        return request.ToByteArray();
+    }
+}
