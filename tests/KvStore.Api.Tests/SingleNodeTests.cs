@@ -153,12 +153,12 @@ public sealed class SingleNodeTests : IAsyncLifetime
             }
         }
 
-        while (true)
+        for (var isServed = false; !isServed;)
         {
             try
             {
                 (await SnapshotAsync()).Count.Should().BeGreaterThan(100);
-                return;
+                isServed = true;
             }
             catch (Grpc.GrpcException refused) when (refused.Message.Contains("too many requests", StringComparison.Ordinal))
             {

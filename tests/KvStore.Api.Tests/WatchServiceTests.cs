@@ -134,11 +134,11 @@ public sealed class WatchServiceTests : IAsyncLifetime
         {
             _host.Member.TryPost(WatchMessage.Tick(_host.Member.Now));
             if (_host.Member.Watch is { Streams: 0, Watchers: 0, Ranges: 0 })
-                return;
+                break;
             await Task.Delay(10);
         }
 
-        Assert.Fail("the stream was not closed");
+        (_host.Member.Watch.Streams, _host.Member.Watch.Watchers, _host.Member.Watch.Ranges).Should().Be((0, 0, 0));
     }
 
     [Fact]

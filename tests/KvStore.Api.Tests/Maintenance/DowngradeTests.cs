@@ -37,13 +37,14 @@ public sealed class DowngradeTests : IAsyncLifetime
         if (refusal.Length > 0)
         {
             (await _host.RefusalAsync("Maintenance/Downgrade", request)).Should().Be(refusal);
-            return;
         }
-
-        var answer = await _host.CallAsync<DowngradeResponse>("Maintenance/Downgrade", request);
-        answer.Version.Should().Be("3.7");
-        answer.Header.MemberId.Should().NotBe(0UL);
-        (await StatusAsync()).DowngradeInfo.Enabled.Should().BeFalse();
+        else
+        {
+            var answer = await _host.CallAsync<DowngradeResponse>("Maintenance/Downgrade", request);
+            answer.Version.Should().Be("3.7");
+            answer.Header.MemberId.Should().NotBe(0UL);
+            (await StatusAsync()).DowngradeInfo.Enabled.Should().BeFalse();
+        }
     }
 
     [Fact]

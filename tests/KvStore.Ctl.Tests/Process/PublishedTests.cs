@@ -14,9 +14,14 @@ public sealed class PublishedTests
         File.Exists(program).Should().BeTrue("./build.sh build makes it");
         // A native program is one file. On a machine without a linker, the build makes an assembly with both native and .NET code.
         var assembly = program + ".dll";
-        if (!File.Exists(assembly))
-            return;
-        using var file = new PEReader(File.OpenRead(assembly));
-        file.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size.Should().NotBe(0);
+        if (File.Exists(assembly))
+        {
+            using var file = new PEReader(File.OpenRead(assembly));
+            file.PEHeaders.CorHeader!.ManagedNativeHeaderDirectory.Size.Should().NotBe(0);
+        }
+        else
+        {
+            new FileInfo(program).Length.Should().BeGreaterThan(1 << 20, "a program that only starts the runtime is small");
+        }
     }
 }

@@ -101,7 +101,7 @@ public sealed class ForcedClusterTests
     [Fact]
     public void Forced_CrashAtAnyCall_EndsTheSame()
     {
-        for (var nth = 1; ; nth++)
+        for (var (nth, isOver) = (1, false); !isOver; nth++)
         {
             var isForced = false;
             var cluster = TestCluster.Found(3, seed: 40, options => options with { ForcesNewCluster = isForced });
@@ -114,7 +114,7 @@ public sealed class ForcedClusterTests
             survivor.Plan = BootstrapPlan.Restart;
             survivor.Disk.FaultOnce(nth, KvStore.Simulation.DiskFault.CrashBefore);
             survivor.Start();
-            var isOver = survivor.IsAlive;
+            isOver = survivor.IsAlive;
             survivor.Disk.Faults = static (_, _) => KvStore.Simulation.DiskFault.None;
             if (!isOver)
             {
@@ -125,8 +125,6 @@ public sealed class ForcedClusterTests
             cluster.Until(() => survivor.IsAlive && survivor.Status.IsLeader, $"a leader after a crash at call {nth}");
             AssertData(survivor);
             survivor.Status.Members.Should().ContainSingle();
-            if (isOver)
-                return;
         }
     }
 

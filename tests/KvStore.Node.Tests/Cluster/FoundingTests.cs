@@ -64,10 +64,11 @@ public sealed class FoundingTests
         cluster.Run(TimeSpan.FromSeconds(5));
         (founder.Status.IsLeader && !knowsItsPlan).Should().BeFalse();
         // Without its plan it knows nobody's address: it needs to be started with the flags it was founded with.
-        if (!knowsItsPlan)
-            return;
-        cluster.UntilConverged();
-        founder.Status.Members.Should().HaveCount(3);
+        if (knowsItsPlan)
+        {
+            cluster.UntilConverged();
+            founder.Status.Members.Should().HaveCount(3);
+        }
     }
 
     private static void WriteEntriesWithoutHardState(TestMember founder, int count)

@@ -1,6 +1,8 @@
 using Google.Protobuf;
 using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
 using KvStore.Simulation;
+using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
@@ -91,23 +93,94 @@ public sealed class SnapshotTests
         }
     }
 
-    /// <summary>C10: the receiver dies at the nth call of its disk, for every n; it comes back with the old state or the new one, and catches up.</summary>
+    /// <summary>C10, D11: the data is read right after the start, before a second snapshot can hide what the crash left.</summary>
     [Fact]
-    public void Receiver_DyingAtAnyCallOfItsDisk_ComesBack()
+    public void Receiver_DyingAtAnyCallOfItsDiskOrStore_HasTheOldOrTheNewData()
     {
-        for (var nth = 1; nth <= 40; nth++)
+        var outcomes = new HashSet<bool>();
+        for (var (nth, crashed) = (1, true); crashed; nth++)
         {
             var cluster = TestCluster.Found(3, seed: 2, ShortLog);
             var (leader, late) = LeaveOneBehind(cluster);
-            late.Disk.FaultOnce(nth, nth % 2 == 0 ? DiskFault.CrashBefore : DiskFault.CrashAfter);
+            var calls = 0;
+            late.Disk.Faults = (_, _) => ++calls != nth ? DiskFault.None : nth % 2 == 0 ? DiskFault.CrashBefore : DiskFault.CrashAfter;
+            late.Stores.Options.BeforeCall = _ =>
+            {
+                if (++calls == nth)
+                    throw new SimulatedCrashException();
+            };
             late.Start();
             cluster.Run(TimeSpan.FromSeconds(3));
-            late.LosePower();
+            crashed = !late.IsAlive;
+            late.Stores.Options.BeforeCall = null;
+            late.LosePower(PowerLoss.KeepSome);
+
             late.Start();
             late.IsAlive.Should().BeTrue($"call {nth}: {late.EndedBecause}");
+            var isNew = late.CurrentRevision == leader.CurrentRevision;
+            var keys = Enumerable.Range(0, 20).Select(static i => "k" + i).ToList();
+            var expected = keys.Select((key, i) => isNew ? leader.Get(key) : i + 2 <= late.CurrentRevision.Value ? "before" : null);
+            keys.Select(late.Get).Should().Equal(expected, $"it crashed at call {nth}");
+            outcomes.Add(isNew);
             cluster.UntilConverged();
             AssertSameStore(cluster, leader, late);
         }
+
+        outcomes.Should().HaveCount(2);
+    }
+
+    /// <summary>C9: each entry is a put here, so an index determines its revision.</summary>
+    [Fact]
+    public void Snapshot_SentWhileTheLeaderWrites_HasTheDataOfItsIndex()
+    {
+        var cluster = TestCluster.Found(3, seed: 11, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        cluster.Run(TimeSpan.FromSeconds(1));
+        var otherEntries = (long)leader.Status.AppliedIndex.Value - leader.CurrentRevision.Value;
+        void Write()
+        {
+            leader.Put("busy", "v");
+            leader.Process.After(TimeSpan.FromMilliseconds(1), Write);
+        }
+
+        Write();
+        late.Start();
+        cluster.Until(() => late.Traced.Exists(traced => traced.Kind == TraceKind.SnapshotInstalled), "the snapshot");
+
+        var index = (long)late.Traced.Find(traced => traced.Kind == TraceKind.SnapshotInstalled).A;
+        late.CurrentRevision.Value.Should().Be(index - otherEntries);
+        leader.CurrentRevision.Value.Should().BeGreaterThan(late.CurrentRevision.Value, "the leader wrote during the transfer");
+    }
+
+    /// <summary>C12: the member never sees the entries that enabled authentication, or that ended a token.</summary>
+    [Fact]
+    public void Users_InASnapshot_ArriveTogetherWithItsKeys()
+    {
+        var tokens = new Dictionary<string, HeldTokens>(StringComparer.Ordinal);
+        var cluster = TestCluster.Found(3, seed: 12, options => ShortLog(options) with
+        {
+            Applier = options.Applier with { Tokens = tokens[options.Name] = new HeldTokens() },
+        });
+        var (leader, late) = LeaveOneBehind(cluster);
+        (CommandKind Kind, IMessage Request)[] commands =
+        [
+            (CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", Options = new() { NoPassword = true } }),
+            (CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" }),
+            (CommandKind.AuthEnable, new AuthEnableRequest()),
+        ];
+        foreach (var (kind, request) in commands)
+            cluster.AwaitOk(leader, leader.Propose(kind, request.ToByteArray()));
+        late.Start();
+        tokens[late.Name].Assign("former", "token");
+
+        cluster.Until(() => late.Get("k19") is not null, "the keys of the snapshot");
+
+        (late.Node!.Auth.IsEnabled, late.Node.Auth.Revision).Should().Be((true, leader.Node!.Auth.Revision));
+        late.Node.Auth.UserNames.Should().Equal("root");
+        tokens[late.Name].Users.Should().BeEmpty();
+        late.LosePower();
+        late.Start();
+        (late.Node.Auth.IsEnabled, late.Get("k19")).Should().Be((true, leader.Get("k19")));
     }
 
     /// <summary>The same for the calls of the store: checkpoint, write, flush, open.</summary>
@@ -168,5 +241,16 @@ public sealed class SnapshotTests
             Convert.ToHexString(cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero)))).Body.Span)).ToList();
         hashes[1].Should().Be(hashes[0]);
         right.CurrentRevision.Should().Be(left.CurrentRevision);
+    }
+
+    private sealed class HeldTokens : ITokenAssignments
+    {
+        public List<string> Users { get; } = [];
+
+        public void Assign(string user, string token) => Users.Add(user);
+
+        public void RevokeUser(string user) => Users.Remove(user);
+
+        public void RevokeAll() => Users.Clear();
     }
 }

@@ -37,6 +37,31 @@ public sealed class ProgressTests
         stream.ReadAll().Should().BeEmpty();
     }
 
+    /// <summary>W3: no event follows that could bring the answer along. etcd drops such a request.</summary>
+    [Fact]
+    public void Request_WhileAWatcherReadsAPastWithoutItsKey_IsAnsweredWithoutAnEvent()
+    {
+        for (var i = 0; i < 50; i++)
+            _fixture.Put("other");
+        var stream = _fixture.OpenStream();
+        _fixture.Post(WatchMessage.CreateWatcher(stream.Id, new("a"u8.ToArray(), default, new(1), 0, WatchFilters.None, false, false, false)));
+        stream.RequestProgress();
+        stream.ReadAll().Where(static response => !response.Created).Show().Should().Equal("-1@51:");
+    }
+
+    /// <summary>W3: the lane was full at the last commit, so the watcher starts at a revision that the lane has not seen.</summary>
+    [Fact]
+    public void Request_AfterACommitThatTheLaneMissed_IsAnsweredWithinTwoTicks()
+    {
+        var stream = _fixture.OpenStream();
+        _fixture.CommitUnseen(Change.Put("other", "v"));
+        stream.Create("a");
+        stream.RequestProgress();
+        _fixture.Tick();
+        _fixture.Tick();
+        stream.ReadAll().Show().Should().Equal("-1@2:");
+    }
+
     // W2: the answer waits for the lagging watcher, and there is one for all requests that waited.
     [Fact]
     public void Request_WhileAWatcherLags_IsAnsweredAfterItsEvents()

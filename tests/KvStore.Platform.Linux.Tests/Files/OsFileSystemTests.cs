@@ -1,9 +1,10 @@
+using System.Runtime.InteropServices;
 using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>Tests the real disk's features beyond the contract: permissions, reserved space and the sync hook.</summary>
-public sealed class OsFileSystemTests : IDisposable
+public sealed partial class OsFileSystemTests : IDisposable
 {
     private readonly TestFolder _folder = new();
 
@@ -20,13 +21,29 @@ public sealed class OsFileSystemTests : IDisposable
         OsFileSystem.PrepareDataDirectory(path).Should().BeFalse();
     }
 
-    /// <summary>CVE-2020-15113: nobody runs on another user's directory. Needs a directory that is not ours, so it cannot run as root.</summary>
+    /// <summary>CVE-2020-15113: a user who cannot close a directory does not run on it. Only root can act as a second user.</summary>
     [Fact]
     public void PrepareDataDirectory_OfAnotherUser_Refused()
     {
-        if (Environment.IsPrivilegedProcess)
-            return;
-        Invoking(() => OsFileSystem.PrepareDataDirectory("/proc")).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.PermissionDenied);
+        Assert.SkipUnless(Environment.IsPrivilegedProcess && OperatingSystem.IsLinux(), "needs root on Linux");
+        const uint Nobody = 65534;
+        const UnixFileMode Open = (UnixFileMode)0b111_111_111;
+        var path = Directory.CreateDirectory(_folder.Combine("data")).FullName;
+        File.SetUnixFileMode(_folder.Path, Open);
+        File.SetUnixFileMode(path, Open);
+        Exception? refusal = null;
+        var other = new Thread(() =>
+        {
+            var own = SetFileUser(Nobody);
+            refusal = Record.Exception(() => OsFileSystem.PrepareDataDirectory(path));
+            _ = SetFileUser(own);
+        });
+
+        other.Start();
+        other.Join();
+
+        refusal.Should().BeOfType<StorageException>().Which.Message.Should().Be($"the data directory {path} belongs to another user");
+        File.GetUnixFileMode(path).Should().Be(Open);
     }
 
     [Fact]
@@ -62,4 +79,8 @@ public sealed class OsFileSystemTests : IDisposable
         using var file = new OsFileSystem().Open("/dev/full");
         Invoking(() => file.WriteAt(0, "abc"u8)).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NoSpace);
     }
+
+    /// <summary>Sets the user as whom this thread alone uses files. Returns the previous one.</summary>
+    [LibraryImport("libc", EntryPoint = "setfsuid")]
+    private static partial uint SetFileUser(uint user);
 }

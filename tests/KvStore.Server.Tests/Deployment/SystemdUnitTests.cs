@@ -30,8 +30,7 @@ public sealed class SystemdUnitTests
     [Fact]
     public async Task Unit_IsTakenBySystemd()
     {
-        if (!File.Exists(Analyzer))
-            return;
+        Assert.SkipUnless(File.Exists(Analyzer), "needs " + Analyzer);
         using var folder = new TestFolder();
         // Nothing is installed here: the program is the one of the checkout.
         var unit = folder.Combine("kvstore.service");

@@ -23,10 +23,9 @@ public sealed class LogFileTests : IDisposable
     }
 
     [Fact]
+    [System.Runtime.Versioning.UnsupportedOSPlatform("windows")]
     public void NewFile_IsItsOwnersAlone()
     {
-        if (OperatingSystem.IsWindows())
-            return;
         using (Open(null))
             File.GetUnixFileMode(_folder.Combine("a.log")).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
@@ -35,8 +34,7 @@ public sealed class LogFileTests : IDisposable
     [Fact]
     public void FullDisk_LosesLines_AndEndsInOrder()
     {
-        if (!File.Exists("/dev/full"))
-            return;
+        Assert.SkipUnless(File.Exists("/dev/full"), "needs /dev/full");
         using var file = new LogFile("/dev/full", new MessageAlone(), null, _clock);
         Invoking(() => Write(file, "one")).Should().ThrowExactly<IOException>();
     }

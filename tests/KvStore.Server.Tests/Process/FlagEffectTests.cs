@@ -96,13 +96,14 @@ public sealed class FlagEffectTests
         if (format == "console")
         {
             ready.Should().MatchRegex(@"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} info  ready to serve client requests");
-            return;
         }
-
-        foreach (var line in member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        else
         {
-            using var record = JsonDocument.Parse(line);
-            record.RootElement.EnumerateObject().Take(3).Select(field => field.Name).Should().Equal("level", "ts", "msg");
+            foreach (var line in member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+            {
+                using var record = JsonDocument.Parse(line);
+                record.RootElement.EnumerateObject().Take(3).Select(field => field.Name).Should().Equal("level", "ts", "msg");
+            }
         }
     }
 

@@ -13,15 +13,11 @@ public sealed class ResidencyTests
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--memory-mlock");
         member.Start();
-        try
-        {
-            await member.UntilReadyAsync();
-        }
-        catch (InvalidOperationException)
+        if (await Record.ExceptionAsync(() => member.UntilReadyAsync()) is not null)
         {
             member.Process.ExitCode.Should().Be(1);
             member.Process.Errors.Should().Contain("--memory-mlock: cannot lock the memory: ");
-            return;
+            Assert.Skip("this user may not lock enough memory; the refusal was right");
         }
 
         var status = await File.ReadAllLinesAsync(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/status"));

@@ -1,0 +1,58 @@
+using Google.Protobuf;
+using KvStore.Node;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+using KvStore.Testing;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>W9: a watch and a large answer on one connection. The test counts bytes, so its result does not depend on speed.</summary>
+public sealed class SharedConnectionTests
+{
+    private const int WatchStream = 1;
+    private const int RangeStream = 3;
+    private const int ValueBytes = 1 << 20;
+
+    /// <summary>Half of the answer is still more than the buffers of the two sockets can hold.</summary>
+    private const int Values = 48;
+
+    [Fact]
+    public async Task Event_DuringALargeAnswer_OvertakesIt()
+    {
+        await using var host = await ApiHost.StartAsync();
+        var value = UnsafeByteOperations.UnsafeWrap(new byte[ValueBytes]);
+        for (var i = 0; i < Values; i++)
+            host.Member.Apply(CommandKind.Put, new PutRequest { Key = Bytes($"large/{i}"), Value = value });
+        using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
+        // The streams get windows without an end (SETTINGS_INITIAL_WINDOW_SIZE), so flow control does not make the server take turns.
+        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0x7f, 0, 0, 0])]);
+        var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("watched") } };
+        await wire.SendAsync(Http2Wire.Call(WatchStream, ApiHost.Path("Watch/Watch"), create.ToByteArray(), isLast: false));
+        await wire.UntilAsync(Http2Frame.Data);
+        var range = new RangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") };
+        await wire.SendAsync(Http2Wire.Call(RangeStream, ApiHost.Path("KV/Range"), range.ToByteArray()));
+        for (var read = 0; read < ValueBytes;)
+            read += (await wire.UntilAsync(Http2Frame.Data)).Payload.Length;
+
+        await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("watched", "v"));
+        await UntilTheConnectionHasTheEventAsync(host);
+
+        var before = 0;
+        while (await wire.UntilAsync(Http2Frame.Data) is { Stream: RangeStream } frame)
+            before += frame.Payload.Length;
+        before.Should().BeLessThan(Values * ValueBytes / 2);
+    }
+
+    private static async Task UntilTheConnectionHasTheEventAsync(ApiHost host)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
+        while (host.Member.Watch is not { EventsSent: 1, FramesInFlight: 0 })
+        {
+            await poll.WaitForNextTickAsync(limit.Token);
+            host.Member.TryPost(WatchMessage.Tick(host.Member.Now));
+        }
+    }
+
+    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+}

@@ -1,0 +1,38 @@
+using System.Text.RegularExpressions;
+
+namespace KvStore.Architecture.Tests;
+
+/// <summary>A test that returns early counts as passed. If it cannot run on a machine, it must say so with <c>Assert.SkipUnless</c>.</summary>
+public sealed partial class EarlyReturnTests
+{
+    /// <summary>Its tests run in full in KvStore.Client.Tests. Another project runs only their first halves, on a member that it may not kill.</summary>
+    private const string Explained = "PageScenarios.cs";
+
+    [Fact]
+    public void Tests_DoNotReturnEarly()
+    {
+        var found = from file in Checkout.Sources("tests")
+                    where Path.GetFileName(file) != Explained
+                    from test in Returning(File.ReadAllText(file))
+                    select $"{Path.GetFileName(file)}: {test}";
+        found.Should().BeEmpty();
+    }
+
+    [Fact]
+    public void Return_IsFoundInTestsOnly()
+    {
+        const string Body = "\n    {\n        if (a)\n            return" + ";\n    }\n\n";
+        Returning($"\n    [Fact]\n    public void Short() => Run();\n\n    private void Other(){Body}    [Theory]\n    public async Task Early(){Body}")
+            .Should().Equal("Early");
+    }
+
+    private static IEnumerable<string> Returning(string source) =>
+        TestPattern().Matches(source).Where(static test => ReturnPattern().IsMatch(test.Value)).Select(static test => test.Groups["name"].Value);
+
+    // A test's lines go on until the next one that is indented like a member and is not its opening brace.
+    [GeneratedRegex(@"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    \{|     .*)?\n)*", RegexOptions.Multiline)]
+    private static partial Regex TestPattern();
+
+    [GeneratedRegex(@"\breturn;")]
+    private static partial Regex ReturnPattern();
+}
