@@ -83,6 +83,9 @@ public sealed class ServerProcess : IDisposable
     public ServerProcess Behind(params IEnumerable<string> words) =>
         new(_program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
 
+    /// <summary>The same member with these environment variables.</summary>
+    public ServerProcess In(IReadOnlyDictionary<string, string> environment) => new(_program, Name, ClientPort, PeerPort, _arguments, environment);
+
     public void Start()
     {
         _process?.Dispose();
