@@ -30,7 +30,7 @@ internal sealed class ClientListener : IAsyncDisposable
             Admit = call => NoPeers.AddsMember(call) ? NoPeers.Refusal : services.Admit(call),
             OnFinished = (call, status) => services.Record(call, status, TimeProvider.System.GetTimestamp()),
         });
-        var http = new HttpEndpoints(services, () => Metrics(services), variables: null, new JsonGateway(grpc), grpc.Options.Answers);
+        var http = new HttpEndpoints(services, () => MetricsAsync(services), variables: null, new JsonGateway(grpc), grpc.Options.Answers);
         _application = builder.Build();
         _application.UseGrpc(grpc).Run(http.AnswerAsync);
     }
@@ -46,8 +46,9 @@ internal sealed class ClientListener : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private static string Metrics(EtcdServices services)
+    private static async Task<string> MetricsAsync(EtcdServices services)
     {
+        await services.Metrics.RefreshAsync().ConfigureAwait(false);
         var text = new PrometheusText();
         services.Metrics.WriteTo(text);
         return text.ToString();

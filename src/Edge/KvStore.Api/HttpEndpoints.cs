@@ -11,7 +11,7 @@ namespace KvStore.Api;
 /// <param name="variables">Writes the page of /debug/vars. Null: there is no such page.</param>
 /// <param name="gateway">Null with --enable-grpc-gateway=false.</param>
 /// <param name="answers">The memory limit for answers that clients have not read yet.</param>
-public sealed class HttpEndpoints(EtcdServices services, Func<string> metrics, Func<string>? variables, JsonGateway? gateway, AnswerBudget answers)
+public sealed class HttpEndpoints(EtcdServices services, Func<Task<string>> metrics, Func<string>? variables, JsonGateway? gateway, AnswerBudget answers)
 {
     private const string PlainText = "text/plain; charset=utf-8";
 
@@ -74,7 +74,7 @@ public sealed class HttpEndpoints(EtcdServices services, Func<string> metrics, F
             case "/version":
                 return ValueTask.FromResult(services.VersionEndpoint.Answer());
             case "/metrics":
-                return ValueTask.FromResult(new HttpAnswer(200, "text/plain; version=0.0.4; charset=utf-8", metrics()));
+                return MetricsAsync();
             case "/debug/vars":
                 return ValueTask.FromResult(new HttpAnswer(200, "application/json; charset=utf-8", variables!()));
             default:
@@ -83,6 +83,8 @@ public sealed class HttpEndpoints(EtcdServices services, Func<string> metrics, F
                 return services.HealthEndpoint.AnswerChecksAsync(path.StartsWith("/readyz", StringComparison.Ordinal), only, excluded, request.Query.ContainsKey("verbose"));
         }
     }
+
+    private async ValueTask<HttpAnswer> MetricsAsync() => new(200, "text/plain; version=0.0.4; charset=utf-8", await metrics().ConfigureAwait(false));
 
     private static bool IsMetrics(string? path) => path == "/metrics";
 

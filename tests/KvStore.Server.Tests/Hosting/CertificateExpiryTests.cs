@@ -10,20 +10,24 @@ public sealed class CertificateExpiryTests
     private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;
 
     [Fact]
-    public void Certificate_IsLoggedFrom30DaysBeforeItsEnd_UntilItIsReplaced()
+    public async Task Certificate_IsLoggedFrom30DaysBeforeItsEnd_UntilItIsReplaced()
     {
         using var folder = new TestFolder();
         var file = Write(folder.Combine("own.pem"), Now.AddDays(31));
         var (lines, time) = (new LoggedLines(), new SteppedTime());
         using var logger = lines.CreateLogger();
-        using var checks = new CertificateExpiry([(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))], logger, time).StartLogging();
+        var expiry = new CertificateExpiry([(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))], logger, time);
+        using var checks = expiry.StartLogging();
         lines.Take().Should().BeEmpty();
         time.FireOnDay(2);
+        await expiry.Logged;
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
         time.FireOnDay(32);
+        await expiry.Logged;
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
         File.SetLastWriteTimeUtc(Write(file, Now.AddDays(365)), Now.AddDays(32).UtcDateTime);
         time.FireOnDay(33);
+        await expiry.Logged;
         lines.Take().Should().BeEmpty();
     }
 

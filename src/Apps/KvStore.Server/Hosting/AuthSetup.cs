@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Api;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.StateMachine;
 using Serilog;
@@ -74,6 +75,8 @@ internal sealed class AuthSetup : IDisposable
 /// </summary>
 internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILogger logger)
 {
+    private const string Unusable = "cannot load the new JWT signing keys; still using the old ones";
+
     /// <summary>Each check reads two small files.</summary>
     private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(2);
 
@@ -81,9 +84,14 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
     {
         try
         {
+            var keys = new BackgroundRead<string>(seen => Look(seen!), _lookAfter)
+            {
+                Last = inForce,
+                OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
+            };
             using var timer = new PeriodicTimer(_lookAfter);
             while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
-                inForce = Look(inForce);
+                await keys.RefreshAsync(stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -106,7 +114,7 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
         catch (Exception unusable) when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
         {
             if (seen != inForce)
-                logger.Warn("cannot load the new JWT signing keys; still using the old ones", ("error", unusable.Message));
+                logger.Warn(Unusable, ("error", unusable.Message));
         }
 
         return seen;

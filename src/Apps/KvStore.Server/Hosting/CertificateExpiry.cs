@@ -18,12 +18,21 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     private static readonly TimeSpan WarnInterval = TimeSpan.FromHours(1);
 
+    private volatile (string Path, TlsMaterial Material)[] _read = [.. files.Select(static file => (file.Path, file.Source.Current()))];
+
+    /// <summary>Ends when the latest hourly check has logged its lines.</summary>
+    public Task Logged { get; private set; } = Task.CompletedTask;
+
     /// <summary>Checks the certificates now, and then every hour until the timer is disposed.</summary>
     public ITimer StartLogging()
     {
         Log();
-        return time.CreateTimer(_ => Log(), state: null, WarnInterval, WarnInterval);
+        return time.CreateTimer(_ => Logged = LogAgainAsync(), state: null, WarnInterval, WarnInterval);
     }
+
+    /// <summary>Reads the files that have changed. For files that hang, the last certificates stay.</summary>
+    public async Task RefreshAsync() => _read = await Task.WhenAll(files.Select(static async file =>
+        (file.Path, await file.Source.CurrentAsync(CancellationToken.None).ConfigureAwait(false)))).ConfigureAwait(false);
 
     public void WriteTo(PrometheusText text)
     {
@@ -38,6 +47,12 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
         Log(paths.Certificate, CertificatesOf(material).MinBy(EndOf)!, logger, now);
         if (material.Authorities is { } authorities)
             Log(paths.TrustedAuthorities, authorities.MinBy(EndOf)!, logger, now);
+    }
+
+    private async Task LogAgainAsync()
+    {
+        await RefreshAsync().ConfigureAwait(false);
+        Log();
     }
 
     private void Log()
@@ -58,8 +73,8 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     // Several flags may name the same file.
     private IEnumerable<(string Path, X509Certificate2 Certificate)> FirstToExpire() =>
-        files.GroupBy(static file => file.Path, StringComparer.Ordinal)
-            .Select(static uses => (uses.Key, uses.SelectMany(static use => CertificatesOf(use.Source.Current())).MinBy(EndOf)!));
+        _read.GroupBy(static file => file.Path, StringComparer.Ordinal)
+            .Select(static uses => (uses.Key, uses.SelectMany(static use => CertificatesOf(use.Material)).MinBy(EndOf)!));
 
     private static IEnumerable<X509Certificate2> CertificatesOf(TlsMaterial material) =>
         material.OwnContext is { } own ? own.IntermediateCertificates.Prepend(own.TargetCertificate) : material.Authorities!;

@@ -55,7 +55,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         };
         _middleware = new GrpcMiddleware(services.Table, audit?.Observe(middleware) ?? middleware);
-        _http = new HttpEndpoints(services, () => metrics.Write(services, calls, _middleware, node.Status), () => DebugVariables.Describe(node.Status), options.ServesJson ? new JsonGateway(_middleware) : null, _middleware.Options.Answers);
+        _http = new HttpEndpoints(services, () => metrics.WriteAsync(services, calls, _middleware, node.Status), () => DebugVariables.Describe(node.Status), options.ServesJson ? new JsonGateway(_middleware) : null, _middleware.Options.Answers);
         _access = new AccessControl(
             options.HostNames, options.CorsOrigins, () => options.ServesJson && options.ClientTls.ClientCertificateDemanded && node.Auth.IsEnabled);
     }

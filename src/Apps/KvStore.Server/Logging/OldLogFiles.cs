@@ -17,8 +17,8 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
 
     public string NextName() => Beginning + Now.ToString(TimeFormat, CultureInfo.InvariantCulture) + Path.GetExtension(current);
 
-    /// <summary>Works on another thread, because compressing takes seconds, in which the log's queue could overflow and lose lines.</summary>
-    public void BeginTidying() => Tidied = Tidied.ContinueWith(_ => Tidy(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+    /// <summary>Works on a thread of its own: compressing takes seconds, in which the log's queue could overflow, and the disk may hang.</summary>
+    public void BeginTidying() => Tidied = Tidied.ContinueWith(_ => Tidy(), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
 
     private DateTimeOffset Now => rotation.UsesLocalTime ? clock.GetLocalNow() : clock.GetUtcNow();
 

@@ -81,8 +81,11 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <param name="calls">The metrics of client calls.</param>
     /// <param name="middleware">The middleware that receives the calls.</param>
     /// <param name="status">The node's status.</param>
-    public string Write(EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status) =>
-        _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
+    public async Task<string> WriteAsync(EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
+    {
+        await Task.WhenAll(services.Metrics.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        return _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
+    }
 
     private void WriteTo(PrometheusText text, EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
     {

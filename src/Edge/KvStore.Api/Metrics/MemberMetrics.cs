@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
@@ -8,6 +9,10 @@ namespace KvStore.Api;
 /// <summary>The metrics of the member and its calls. The server adds its own metrics.</summary>
 public sealed class MemberMetrics
 {
+    /// <summary>RocksDB reports its size under a lock, which a thread may hold that waits for the disk. A scrape then gets the last size.</summary>
+    private static readonly TimeSpan SizeTimeMax = TimeSpan.FromSeconds(1);
+
+    private readonly BackgroundRead<StrongBox<long>> _fileBytes;
     private readonly IKvNode _node;
     private readonly GrpcServiceTable _table;
     private readonly ICallerTokens _tokens;
@@ -18,6 +23,7 @@ public sealed class MemberMetrics
 
     internal MemberMetrics(IKvNode node, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, LimitMetrics limits, Func<long> renewals)
     {
+        _fileBytes = new(_ => new(node.Sizes.TotalBytes), SizeTimeMax) { Last = new(0) };
         _node = node;
         _table = table;
         _tokens = tokens;
@@ -26,6 +32,9 @@ public sealed class MemberMetrics
         _limits = limits;
         _renewals = renewals;
     }
+
+    /// <summary>Reads the figures that may have to wait for the disk. Call it before <see cref="WriteTo"/>.</summary>
+    public Task RefreshAsync() => _fileBytes.RefreshAsync(CancellationToken.None).AsTask();
 
     public void WriteTo(PrometheusText text)
     {
@@ -101,7 +110,7 @@ public sealed class MemberMetrics
         text.Only("etcd_debugging_mvcc_total_put_size_in_bytes", writes.PutBytes);
         text.Only("etcd_mvcc_db_total_size_in_bytes", _node.Applied.DatabaseBytes);
         text.Only("etcd_mvcc_db_total_size_in_use_in_bytes", _node.Applied.DatabaseBytes);
-        text.Only("kvstore_store_files_size_in_bytes", _node.Sizes.TotalBytes);
+        text.Only("kvstore_store_files_size_in_bytes", _fileBytes.Last!.Value);
         using var view = _node.OpenView();
         text.Only("etcd_mvcc_db_open_read_transactions", view.OpenViews);
         text.Only("etcd_debugging_mvcc_current_revision", view.Current.Value);

@@ -35,7 +35,7 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         if (name.Problem is { } problem)
             throw new IOException(problem);
         // First, so that a missing file is reported even while the server is down.
-        var material = _tls?.ReadFiles();
+        var material = _tls is null ? null : await _tls.ReadFilesAsync(cancellationToken).ConfigureAwait(false);
         options.OnTrace?.Invoke($"{name.Address}: connecting");
         var socket = await ConnectSocketAsync(cancellationToken).ConfigureAwait(false);
         var connected = new DialedStream(socket);

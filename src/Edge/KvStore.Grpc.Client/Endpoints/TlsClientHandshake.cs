@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using System.Runtime.CompilerServices;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -13,15 +14,18 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions options)
 {
-    private readonly TlsMaterialSource _source = new(
-        new TlsFiles(options.CertificateFile, options.KeyFile, options.CaFile, options.CrlFile), options.OnUnreadable);
+    /// <summary>All endpoints with the same options share their files. So a new endpoint has certificates even while the files hang.</summary>
+    private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> Sources = [];
+
+    private readonly TlsMaterialSource _source = Sources.GetValue(
+        options, static tls => new TlsMaterialSource(new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile), tls.OnUnreadable));
 
     /// <summary>The certificates in use. Throws <see cref="DialException"/> if they could never be read.</summary>
-    public TlsMaterial ReadFiles()
+    public async ValueTask<TlsMaterial> ReadFilesAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return _source.Current();
+            return await _source.CurrentAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
         {
@@ -32,6 +36,8 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
 
     public async ValueTask<Stream> RunAsync(Stream clear, TlsMaterial material, Version http, CancellationToken cancellationToken)
     {
+        if (!options.InsecureSkipVerify)
+            material = await TlsMaterialSource.WithTrustAsync(material, cancellationToken).ConfigureAwait(false);
         string? refusal = null;
         var (lacksCertificate, isFinished) = (false, false);
         var ssl = new DialedTlsStream(clear);

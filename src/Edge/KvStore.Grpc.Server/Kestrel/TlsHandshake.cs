@@ -72,7 +72,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             // The first part is Go's text. SslStream would only report an invalid frame.
             if (await KestrelTls.BeginsWithHandshakeAsync(connection, limit.Token).ConfigureAwait(false) is false)
                 return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
-            var material = _source.Current();
+            var material = await _source.CurrentAsync(limit.Token).ConfigureAwait(false);
             await ssl.AuthenticateAsServerAsync(ServerOptions(material, attempt), limit.Token).ConfigureAwait(false);
             return await _rules.RefusalAsync(ssl.RemoteCertificate as X509Certificate2, connection.RemoteEndPoint, limit.Token).ConfigureAwait(false);
         }

@@ -8,70 +8,121 @@ namespace KvStore.Grpc;
 /// The certificates of a listener or client, read again when one of their files has changed (C16). Like etcd, it checks the files at every
 /// handshake. Reading a large bundle each time would cost more than the handshake. So it compares only the size and the time of the last
 /// change. If the new files do not match each other, it reports that and keeps using the old ones. That happens when the key is replaced a
-/// moment after the certificate. Thread-safe.
+/// moment after the certificate. Files that hang count as unreadable, and block no caller's thread. Thread-safe.
 /// </summary>
-/// <param name="files">The paths of the files.</param>
-/// <param name="onUnreadable">Called once for each change that cannot be used.</param>
-/// <param name="onReplaced">Called when new certificates are in use, but not for the first ones.</param>
-public sealed class TlsMaterialSource(TlsFiles files, Action<Exception>? onUnreadable = null, Action<TlsMaterial>? onReplaced = null)
+public sealed class TlsMaterialSource
 {
+    /// <summary>How long a handshake waits for the files before it uses the old certificates. Health probes wait a few seconds.</summary>
+    private static readonly TimeSpan CertificatesTimeMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>Longer, because a list may be large, and without it all certificates are refused.</summary>
+    private static readonly TimeSpan ListTimeMax = TimeSpan.FromSeconds(3);
+
+    private static readonly BackgroundRead<TlsMaterial> SystemAuthorities = new(static _ => new() { Trusted = SystemTrust.Load() }, CertificatesTimeMax);
+
+    private readonly TlsFiles _files;
+    private readonly Action<Exception>? _onUnreadable;
+    private readonly Action<TlsMaterial>? _onReplaced;
+
+    // Read separately, so that a hanging certificate file does not make the revocation list unreadable.
+    private readonly BackgroundRead<Certificates> _certificates;
+    private readonly BackgroundRead<Revocations> _revocations;
+
     private readonly Lock _lock = new();
-    private (DateTime Written, long Length)[] _seen = [];
-    private TlsMaterial? _current;
+    private (Certificates Certificates, Revocations Revocations, TlsMaterial Material)? _inUse;
 
-    /// <summary>
-    /// True if the revocation list could not be opened. That may pass without a change of the file, for example if too many files were
-    /// open.
-    /// </summary>
-    private bool _isListUnread;
+    /// <param name="files">The paths of the files.</param>
+    /// <param name="onUnreadable">Called once for each change that cannot be used, and when the files begin to hang.</param>
+    /// <param name="onReplaced">Called when new certificates are in use, but not for the first ones.</param>
+    public TlsMaterialSource(TlsFiles files, Action<Exception>? onUnreadable = null, Action<TlsMaterial>? onReplaced = null)
+    {
+        _files = files;
+        _onUnreadable = onUnreadable;
+        _onReplaced = onReplaced;
+        _certificates = new(ReadCertificates, CertificatesTimeMax)
+        {
+            OnHanging = () => onUnreadable?.Invoke(new IOException($"reading {string.Join(", ", CertificatePaths.Distinct())} hangs")),
+        };
+        _revocations = new(ReadRevocations, ListTimeMax);
+    }
 
-    /// <summary>The certificates in use. Throws only if they could never be read.</summary>
+    private IEnumerable<string> CertificatePaths => new[] { _files.CertificateFile, _files.KeyFile, _files.CaFile }.OfType<string>();
+
+    /// <summary>Adds the system's CAs, whose files may hang too, unless there are CAs of our own.</summary>
+    public static async ValueTask<TlsMaterial> WithTrustAsync(TlsMaterial material, CancellationToken cancellationToken)
+    {
+        if (material.Trusted is not null)
+            return material;
+        await SystemAuthorities.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        return material with { Trusted = SystemAuthorities.Last!.Trusted };
+    }
+
+    /// <summary>As <see cref="CurrentAsync"/>, but on the caller's thread, and for as long as the files hang. For the start of a program.</summary>
     public TlsMaterial Current()
     {
-        Exception? failure = null;
-        TlsMaterial inForce;
+        _certificates.ReadHere();
+        _revocations.ReadHere();
+        return InUse();
+    }
+
+    /// <summary>The certificates in use. Only if they could never be read, it throws the reason or waits until it is cancelled.</summary>
+    public async ValueTask<TlsMaterial> CurrentAsync(CancellationToken cancellationToken)
+    {
+        var haveAnswered = true;
+        if (CertificatePaths.Any())
+            haveAnswered = await _certificates.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        else
+            _certificates.ReadHere();
+        var hasList = true;
+        if (_files.CrlFile is not null)
+            hasList = await _revocations.RefreshAsync(cancellationToken).ConfigureAwait(false);
+        else
+            _revocations.ReadHere();
+
+        var material = haveAnswered ? InUse() : InUse() with { MayBeOutdated = true };
+        // Never keep the old revocation list, because it would admit certificates that were revoked since.
+        return hasList ? material : material with { Revoked = null, RevocationFailure = ListFailure("reading it hangs") };
+    }
+
+    /// <summary>Joins the last results, and reports a change once, not once per handshake.</summary>
+    private TlsMaterial InUse()
+    {
+        TlsMaterial material;
+        Exception? failure;
         lock (_lock)
         {
-            var now = Stamps();
-            if (_current is not null && now.AsSpan().SequenceEqual(_seen))
-                return _isListUnread ? _current = WithRevoked(_current) : _current;
-            var isFirst = _current is null;
-            try
-            {
-                _current = Read();
-            }
-            catch (Exception unreadable) when (!isFirst && unreadable
-                is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
-            {
-                failure = unreadable;
-            }
-
-            // Never keep the old revocation list, because it would admit certificates that were revoked since.
-            _current = WithRevoked(_current!);
-            _seen = now; // after a failure, too: report it once per change, not once per handshake
-            inForce = _current;
-            if (isFirst)
-                return inForce;
+            var (certificates, revocations, before) = (_certificates.Last!, _revocations.Last!, _inUse);
+            var areNew = !ReferenceEquals(before?.Certificates, certificates);
+            if (!areNew && ReferenceEquals(before!.Value.Revocations, revocations))
+                return before.Value.Material;
+            material = certificates.Material with { Revoked = revocations.List, RevocationFailure = revocations.Failure };
+            _inUse = (certificates, revocations, material);
+            if (before is null || (!areNew && before.Value.Revocations.Stamp == revocations.Stamp))
+                return material;
+            failure = areNew ? certificates.Failure : null;
         }
 
         if (failure is null)
-            onReplaced?.Invoke(inForce);
+            _onReplaced?.Invoke(material);
         else
-            onUnreadable?.Invoke(failure);
-        return inForce;
+            _onUnreadable?.Invoke(failure);
+        return material;
     }
 
-    private (DateTime, long)[] Stamps()
+    private Certificates ReadCertificates(Certificates? before)
     {
-        string?[] paths = [files.CertificateFile, files.KeyFile, files.CaFile, files.CrlFile];
-        var stamps = new (DateTime, long)[paths.Length];
-        for (var i = 0; i < paths.Length; i++)
+        (DateTime, long)[] stamps = [.. CertificatePaths.Select(Stamp)];
+        if (before is not null && stamps.AsSpan().SequenceEqual(before.Stamps))
+            return before;
+        try
         {
-            if (paths[i] is { } path)
-                stamps[i] = Stamp(path);
+            return new Certificates(stamps, Load(), Failure: null);
         }
-
-        return stamps;
+        catch (Exception unreadable) when (before is not null && unreadable
+            is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        {
+            return new Certificates(stamps, before.Material, unreadable);
+        }
     }
 
     // Reads the stamp of the opened file. FileInfo would describe the symbolic link, which does not change when a mounted secret is renewed.
@@ -82,17 +133,17 @@ public sealed class TlsMaterialSource(TlsFiles files, Action<Exception>? onUnrea
             using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
             return (File.GetLastWriteTimeUtc(file), RandomAccess.GetLength(file));
         }
-        catch (Exception away) when (away is IOException or UnauthorizedAccessException)
+        catch (Exception away) when (away is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            // While a file is being replaced it may be missing. It then gets a stamp of its own.
+            // While a file is being replaced it may be missing. It then gets a stamp of its own. So does a pipe, which has no length.
             return default;
         }
     }
 
-    private TlsMaterial Read()
+    private TlsMaterial Load()
     {
         var material = new TlsMaterial();
-        if (files.CaFile is { } caFile)
+        if (_files.CaFile is { } caFile)
         {
             var authorities = PemCertificates.Parse(File.ReadAllText(caFile));
             if (authorities.Count == 0)
@@ -100,30 +151,39 @@ public sealed class TlsMaterialSource(TlsFiles files, Action<Exception>? onUnrea
             material = material with { Authorities = authorities, Trusted = TrustedCertificates.Of(authorities) };
         }
 
-        if (files.CertificateFile is { } certificateFile)
+        if (_files.CertificateFile is { } certificateFile)
         {
-            var own = CertificatePair.Load(certificateFile, files.KeyFile ?? certificateFile, AcceptedNames.Of(material.Authorities));
+            var own = CertificatePair.Load(certificateFile, _files.KeyFile ?? certificateFile, AcceptedNames.Of(material.Authorities));
             material = material with { Certificate = own.TargetCertificate, OwnContext = own };
         }
 
         return material;
     }
 
-    private TlsMaterial WithRevoked(TlsMaterial material)
+    private Revocations ReadRevocations(Revocations? before)
     {
-        _isListUnread = false;
-        if (files.CrlFile is not { } crlFile)
-            return material;
+        if (_files.CrlFile is not { } crlFile)
+            return before ?? new Revocations(default, List: null, Failure: null, IsUnread: false);
+        var stamp = Stamp(crlFile);
+        if (before is { IsUnread: false } && before.Stamp == stamp)
+            return before;
         try
         {
-            return material with { Revoked = RevocationList.Parse(File.ReadAllBytes(crlFile)), RevocationFailure = null };
+            return new Revocations(stamp, RevocationList.Parse(File.ReadAllBytes(crlFile)), Failure: null, IsUnread: false);
         }
         catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            _isListUnread = unreadable is not InvalidDataException;
-            return material with { Revoked = null, RevocationFailure = $"cannot read the revocation list {crlFile}: {unreadable.Message}" };
+            return new Revocations(stamp, List: null, ListFailure(unreadable.Message), IsUnread: unreadable is not InvalidDataException);
         }
     }
+
+    private string ListFailure(string reason) => $"cannot read the revocation list {_files.CrlFile}: {reason}";
+
+    // After a failure, the material is that of the last files that could be used.
+    private sealed record Certificates((DateTime, long)[] Stamps, TlsMaterial Material, Exception? Failure);
+
+    // Unread: the list could not be opened. That may pass without a change of the file, for example if too many files were open.
+    private sealed record Revocations((DateTime, long) Stamp, RevocationList? List, string? Failure, bool IsUnread);
 }
 
 /// <summary>The content of the files when they were read. Immutable; replaced as a whole.</summary>
@@ -140,6 +200,9 @@ public sealed record TlsMaterial
 
     /// <summary><see cref="Authorities"/> in parsed form, so that they are not parsed for each handshake; null for the system's.</summary>
     internal TrustedCertificates? Trusted { get; init; }
+
+    /// <summary>True if the files hang, so that they may hold other certificates by now.</summary>
+    public bool MayBeOutdated { get; init; }
 
     public RevocationList? Revoked { get; init; }
 

@@ -85,7 +85,7 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
 
     private async Task<bool> RenewAsync(CancellationToken stopping)
     {
-        using var call = upstream.Open(Paths.LeaseKeepAlive, default);
+        using var call = await upstream.OpenAsync(Paths.LeaseKeepAlive, default, stopping).ConfigureAwait(false);
         return (await call.ExchangeAsync([new LeaseKeepAliveRequest { ID = _lease }], LeaseKeepAliveResponse.Parser, options.AnswerTimeMax, stopping).ConfigureAwait(false)).TTL > 0;
     }
 

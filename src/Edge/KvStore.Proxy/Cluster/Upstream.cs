@@ -12,14 +12,15 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 
     private readonly Lock _lock = new();
     private readonly List<CountedChannel> _channels = [];
-    private readonly OwnCertificate _certificate = new(options.Channel.Tls);
+    private readonly OwnCertificate _certificate = Prepared(new OwnCertificate(options.Channel.Tls));
 
     public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
 
     /// <summary>Only reads are repeated after they were sent.</summary>
     public async Task<byte[]> CallAsync(string path, byte[] request, CallerHeaders caller, TimeSpan? timeout, CancellationToken cancellationToken)
     {
-        var call = OptionsOf(caller) with { Timeout = timeout, Repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never };
+        var repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never;
+        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false) with { Timeout = timeout, Repeat = repeat };
         var counted = Take();
         try
         {
@@ -40,9 +41,9 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         where T : IMessage<T> =>
         answers.ParseFrom(await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false));
 
-    public UpstreamCall Open(string path, CallerHeaders caller)
+    public async ValueTask<UpstreamCall> OpenAsync(string path, CallerHeaders caller, CancellationToken cancellationToken)
     {
-        var call = OptionsOf(caller);
+        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false);
         var counted = Take();
         return new UpstreamCall(counted.Channel.OpenStream(path, call), options, () => GiveBack(counted));
     }
@@ -61,11 +62,18 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 
     public void Dispose() => Use([]);
 
-    private CallOptions OptionsOf(CallerHeaders caller)
+    /// <summary>Reads the files at the start, so that no call has to wait for their first reading.</summary>
+    private static OwnCertificate Prepared(OwnCertificate certificate)
+    {
+        _ = certificate.Name();
+        return certificate;
+    }
+
+    private async ValueTask<CallOptions> OptionsOfAsync(CallerHeaders caller, CancellationToken cancellationToken)
     {
         var headers = caller.ToHeaders();
         // Members ignore the name in the certificate of a call with this header.
-        if (_certificate.HasHadName())
+        if (await _certificate.MayHaveNameAsync(cancellationToken).ConfigureAwait(false))
             headers.Add("grpcgateway-accept", "*/*");
         return new CallOptions { Headers = headers };
     }

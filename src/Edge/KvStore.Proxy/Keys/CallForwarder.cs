@@ -53,7 +53,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         var call = GrpcCall.Of(context);
         var entered = keys.Enter(call.Method.Path, request.Bytes.ToArray());
-        using var source = upstream.Open(call.Method.Path, CallerHeaders.Of(call));
+        using var source = await upstream.OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken).ConfigureAwait(false);
         await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
         await source.Stream.CompleteAsync().ConfigureAwait(false);
         while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))

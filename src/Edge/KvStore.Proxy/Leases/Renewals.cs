@@ -85,7 +85,7 @@ internal sealed class Renewals : IAsyncDisposable
 
     private async Task SendAsync(Queue<IGrouping<long, Request>> leases, TimeSpan limit)
     {
-        _call ??= _upstream.Open(Paths.LeaseKeepAlive, _caller);
+        _call ??= await _upstream.OpenAsync(Paths.LeaseKeepAlive, _caller, _closing.Token).ConfigureAwait(false);
         for (var unsent = leases.Select(static lease => new LeaseKeepAliveRequest { ID = lease.Key }); leases.Count > 0; unsent = [])
         {
             var answer = await _call.ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token).ConfigureAwait(false);

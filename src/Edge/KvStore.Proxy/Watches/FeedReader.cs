@@ -28,7 +28,7 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         var started = options.Time.GetTimestamp();
         for (var pause = _retryPauseMin; ; pause = 2 * pause < _retryPauseMax ? 2 * pause : _retryPauseMax)
         {
-            var call = upstream.Open(Paths.Watch, caller);
+            var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken).ConfigureAwait(false);
             try
             {
                 var answer = await call.ExchangeAsync([request], WatchResponse.Parser, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false);

@@ -1,0 +1,140 @@
+using System.Diagnostics;
+
+namespace KvStore.Grpc;
+
+/// <summary>
+/// Reads something that may hang, such as a file on a dead mount, on a thread of its own. Callers wait without a thread, and only for a
+/// limited time. Those that come during one read share the next. While a read hangs, callers do not wait at all. Thread-safe.
+/// </summary>
+/// <remarks>
+/// A system call cannot be cancelled, and may go on hanging after the file was replaced. So a hanging thread is abandoned and another one
+/// tries, each time after twice as long. A day of hanging costs fewer than twenty threads. Abandoned reads may run beside the current one.
+/// </remarks>
+/// <param name="read">Gets the last result, and returns the next.</param>
+/// <param name="patience">How long a caller waits before the read counts as hanging.</param>
+public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
+    where T : class
+{
+    /// <summary>The thread ends after this time without a caller, so nobody has to dispose it.</summary>
+    private static readonly TimeSpan IdleMax = TimeSpan.FromSeconds(5);
+
+    private readonly object _lock = new();
+    private volatile T? _last;
+    private TaskCompletionSource? _next;
+    private Thread? _thread;
+    private long? _readsSince;
+    private int _abandoned;
+    private bool _hangs;
+
+    /// <summary>The result of the last read that has ended. While there is none, callers wait until they are cancelled.</summary>
+    public T? Last
+    {
+        get => _last;
+        init => _last = value;
+    }
+
+    /// <summary>Called once each time that reading begins to hang.</summary>
+    public Action? OnHanging { get; init; }
+
+    /// <summary>Reads on the caller's thread. For the start of a program, which cannot go on without the result.</summary>
+    public void ReadHere() => _last = read(_last);
+
+    /// <summary>True if <see cref="Last"/> was read after this call began; false if reading hangs. Throws what the read throws.</summary>
+    public async ValueTask<bool> RefreshAsync(CancellationToken cancellationToken)
+    {
+        if (Ask(out var limit) is not { } done)
+            return false;
+        await done.WaitAsync(limit, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!done.IsCompleted)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            if (BeginsToHang(done))
+                OnHanging?.Invoke();
+            return false;
+        }
+
+        await done.ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>The next read, and how long to wait for it. Null while reading hangs.</summary>
+    private Task? Ask(out TimeSpan limit)
+    {
+        lock (_lock)
+        {
+            // A new attempt will probably hang too, so it gets little of its caller's time.
+            limit = _last is null ? Timeout.InfiniteTimeSpan : _hangs ? patience / 10 : patience;
+            if (_readsSince is { } since && Stopwatch.GetElapsedTime(since) > patience * Math.Pow(2, _abandoned + 1))
+                (_thread, _readsSince, _abandoned) = (null, null, _abandoned + 1);
+            else if (_hangs && _thread is not null)
+                return null;
+            if (_thread is null)
+            {
+                var thread = new Thread(Run) { Name = "file read", IsBackground = true };
+                thread.UnsafeStart();
+                _thread = thread;
+            }
+
+            Monitor.Pulse(_lock);
+            return (_next ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        }
+    }
+
+    private bool BeginsToHang(Task done)
+    {
+        lock (_lock)
+        {
+            if (_hangs || done.IsCompleted)
+                return false;
+            return _hangs = true;
+        }
+    }
+
+    private void Run()
+    {
+        while (TakeNext() is { } done)
+        {
+            try
+            {
+                Finish(done, read(_last), failure: null);
+            }
+            catch (Exception failure)
+            {
+                Finish(done, result: null, failure);
+            }
+        }
+    }
+
+    private TaskCompletionSource? TakeNext()
+    {
+        lock (_lock)
+        {
+            if (_thread != Thread.CurrentThread)
+                return null;
+            if (_next is null)
+                Monitor.Wait(_lock, IdleMax);
+            var next = _next;
+            _next = null;
+            if (next is null)
+                _thread = null;
+            else
+                _readsSince = Stopwatch.GetTimestamp();
+            return next;
+        }
+    }
+
+    private void Finish(TaskCompletionSource done, T? result, Exception? failure)
+    {
+        lock (_lock)
+        {
+            // The result of an abandoned thread may be older than the last one.
+            if (_thread != Thread.CurrentThread)
+                return;
+            (_last, _readsSince, _abandoned, _hangs) = (result ?? _last, null, 0, false);
+            if (failure is null)
+                done.SetResult();
+            else
+                done.SetException(failure);
+        }
+    }
+}
