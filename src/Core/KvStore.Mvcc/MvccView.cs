@@ -71,6 +71,9 @@ public sealed class MvccView : MvccReader, IDisposable
 
     public override void ExpectList() => _reads.ExpectList();
 
+    /// <summary>From now on, copying a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/>, and does not wait.</summary>
+    public void StayInMemory() => _reads.StayInMemory();
+
     /// <summary>
     /// Appends the events of [from, to] in revision order to <paramref name="events"/>, until one of the limits is reached. It
     /// reads only whole revisions, and at least one. Returns the first revision that was not read (to + 1 after the last one).

@@ -15,6 +15,9 @@ public interface IOrderedStore : IDisposable
     /// <summary>Appends the value of a key to <paramref name="destination"/>. If the key does not exist, returns false and appends nothing.</summary>
     bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination);
 
+    /// <summary>As <see cref="TryGet"/>, but it never waits for the disk. False says nothing about the key; an empty value may count as missing.</summary>
+    bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => TryGet(key, destination);
+
     /// <summary>
     /// A cursor over [from, to) in ascending order, on the state of the store at this call. An empty <paramref name="toExclusive"/>
     /// means no upper bound.

@@ -47,4 +47,7 @@ public enum StorageFailure
 
     /// <summary>This process has reached its limit of open files. The store is not damaged, and the error ends when connections close.</summary>
     TooManyFiles,
+
+    /// <summary>A read that must not wait for the disk needs it. Nothing is wrong with the store.</summary>
+    NotInMemory,
 }

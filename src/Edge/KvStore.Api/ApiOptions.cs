@@ -42,6 +42,12 @@ public sealed record ApiOptions
     /// </summary>
     public long PausedRefusalBytesMax { get; init; } = 64 * 1024 * 1024;
 
+    /// <summary>
+    /// Reads of clients that may wait for the disk at once. The pool has a thread for each core, and gets 64 more while all of them wait
+    /// (ThreadPoolGuard). So 16 remain for other work.
+    /// </summary>
+    public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
+
     /// <summary>--heartbeat-interval: the time between two ticks of the node.</summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 

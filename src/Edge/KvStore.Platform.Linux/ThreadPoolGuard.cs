@@ -124,7 +124,7 @@ public sealed class ThreadPoolGuard : IDisposable
                 if (lent < lentMax)
                     ThreadPool.SetMinThreads(_ownWorkers + (lent += Step), _ports);
             }
-            else if (lent > 0 && ++calm == CalmLooks)
+            else if (lent > 0 && ++calm % CalmLooks == 0 && !AreThreadsBlocked())
             {
                 TakeBack();
                 lent = 0;
@@ -155,10 +155,18 @@ public sealed class ThreadPoolGuard : IDisposable
         var began = Stopwatch.GetTimestamp();
         if (began < _readsAgain)
             return _areAllWaiting;
-        _areAllWaiting = !IsAnyRunning();
+        _areAllWaiting = CountRunning(enough: 1) == 0;
         var ended = Stopwatch.GetTimestamp();
         _readsAgain = ended + (ended - began) * ReadingShare;
         return _areAllWaiting;
+    }
+
+    /// <summary>True if threads hang in their work, for example on a dead disk. Without the added ones, the pool would stand still again.</summary>
+    private bool AreThreadsBlocked()
+    {
+        ThreadPool.GetAvailableThreads(out var available, out _);
+        var working = _workersMax - available;
+        return working >= _ownWorkers && working - CountRunning(enough: working) >= _ownWorkers;
     }
 
     /// <summary>Removes the added threads. The pool keeps its threads until its maximum is lowered for a moment.</summary>
@@ -170,21 +178,21 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// Whether a thread of the pool is running or ready to run (state R in proc(5)). Then long calls or a busy machine are the reason why
-    /// nothing completes. On systems other than Linux the state is unknown, and the threads are assumed to wait.
+    /// Counts the pool's threads that are running or ready to run (state R in proc(5)). If there is one, long calls or a busy machine are the
+    /// reason why nothing completes. On systems other than Linux the state is unknown, and all are assumed to wait.
     /// </summary>
-    private static bool IsAnyRunning()
+    private static int CountRunning(int enough)
     {
         if (!OperatingSystem.IsLinux())
-            return false;
+            return 0;
         try
         {
-            return Directory.EnumerateDirectories("/proc/self/task").Any(IsRunning);
+            return Directory.EnumerateDirectories("/proc/self/task").Where(IsRunning).Take(enough).Count();
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
             // The files cannot be read, for example because no descriptor is free. Then add no threads.
-            return true;
+            return enough;
         }
     }
 

@@ -34,6 +34,7 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly RocksStoreOptions _options;
     private readonly WriteOptionsHandle _writeOptions = new();
     private readonly ReadOptionsHandle _pointRead = new(upperBoundExclusive: [], fillCache: true, aheadBytes: 0);
+    private readonly ReadOptionsHandle _cachedRead = ReadOptionsHandle.WithoutDisk();
     private readonly FlushOptionsHandle _flushOptions = new();
     private readonly CompactOptionsHandle _mergeOptions = new();
     private readonly Lock _merge = new();
@@ -93,6 +94,8 @@ public sealed class RocksOrderedStore : IOrderedStore
             throw;
         }
     }
+
+    public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => _database.TryGetCached(_cachedRead, key, destination);
 
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) => Scan(fromInclusive, toExclusive, ScanReadBytes);
 
@@ -154,6 +157,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         _mergeOptions.Dispose();
         _writeOptions.Dispose();
         _pointRead.Dispose();
+        _cachedRead.Dispose();
         _flushOptions.Dispose();
     }
 

@@ -25,6 +25,7 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private ItemRevision _last;
     private int _near;
     private bool _isListNext;
+    private bool _staysInMemory;
     private IStoreScan? _scan;
 
     /// <summary>
@@ -33,11 +34,15 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     /// </summary>
     public void ExpectList() => _isListNext = true;
 
+    public void StayInMemory() => _staysInMemory = true;
+
     /// <summary>Appends the pair. If it does not exist, returns false and appends nothing.</summary>
     public bool TryCopy(ItemRevision revision, ByteWriter destination)
     {
         Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(key, revision);
+        if (_staysInMemory)
+            return store.TryGetFromMemory(key, destination) ? true : throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
         _last = revision;
         if (_isListNext)

@@ -39,7 +39,8 @@ public sealed class HealthEndpoint
     /// <param name="isSerializable">?serializable=true: check this member alone, with or without a leader.</param>
     public async ValueTask<HttpAnswer> AnswerAsync(IReadOnlyCollection<string> excluded, bool isSerializable)
     {
-        var failure = Alarm(excluded) ?? (isSerializable ? FailedRead(_store.Read()) : await CheckClusterAsync().ConfigureAwait(false));
+        var failure = Alarm(excluded)
+            ?? (isSerializable ? FailedRead(await _store.ReadAsync().ConfigureAwait(false)) : await CheckClusterAsync().ConfigureAwait(false));
         _counts.OnHealth(failure is null);
         if (failure is null)
             return new HttpAnswer(200, PlainText, """{"health":"true","reason":""}""");
@@ -77,7 +78,7 @@ public sealed class HealthEndpoint
         "data_corruption" => _node.Applied.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null,
         "non_learner" => _node.Status.IsLearner ? "not supported for learner" : null,
         "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
-        _ => _store.Read(),
+        _ => await _store.ReadAsync().ConfigureAwait(false),
     };
 
     private HealthFailure? Alarm(IReadOnlyCollection<string> excluded)
@@ -99,7 +100,9 @@ public sealed class HealthEndpoint
         // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep changing.
         if (reply?.Error == EtcdErrors.LeaderChanged)
             reply = await AskLeaderAsync().ConfigureAwait(false);
-        return reply is { } answered ? FailedRead(answered.Error?.Text ?? _store.Read()) : HealthFailure.NoLeader;
+        return reply is { } answered
+            ? FailedRead(answered.Error?.Text ?? await _store.ReadAsync().ConfigureAwait(false))
+            : HealthFailure.NoLeader;
     }
 
     /// <summary>Null if the next leader is overdue.</summary>
@@ -113,5 +116,7 @@ public sealed class HealthEndpoint
 
     private static HealthFailure? FailedRead(string? error) => error is null ? null : new HealthFailure(HealthCause.Read, error);
 
-    private async ValueTask<string?> ReadLinearizablyAsync() => (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text ?? _store.Read();
+    private async ValueTask<string?> ReadLinearizablyAsync() =>
+        (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text
+        ?? await _store.ReadAsync().ConfigureAwait(false);
 }

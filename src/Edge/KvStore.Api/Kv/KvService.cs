@@ -1,6 +1,7 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -12,6 +13,7 @@ namespace KvStore.Api;
 internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota, LimitGuard limits, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
 {
     private readonly ByteWriterPool _bodies = new();
+    private readonly DiskTurns _disk = new(options);
     private readonly ReadAuthorizer _reads = new(node, calls.Identity);
 
     /// <summary>As the generated BindService, but messages stay encoded.</summary>
@@ -68,7 +70,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             while (!stream.IsFinished)
             {
                 chunk.Clear();
-                var refused = NextChunk(stream, chunk);
+                var refused = await _disk.TakeAsync(call).ConfigureAwait(false) ? NextChunk(stream, chunk) : EtcdErrors.Timeout;
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or roles changed.
                 (refused ?? await _reads.StillPermitsAsync(call, authorization, ReadKind.Range, request).ConfigureAwait(false)).ThrowIfRefused();
@@ -156,7 +158,9 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         {
             var authorization = await _reads.PermitAsync(call, kind, request).ConfigureAwait(false);
             body.Clear();
-            (error, revision) = authorization.Error is null ? Evaluate(kind, request, body) : (authorization.Error, Revision.Zero);
+            (error, revision) = authorization.Error is not null ? (authorization.Error, Revision.Zero)
+                : _disk.TryTake() ? EvaluateInTurn(kind, request, body)
+                : await EvaluateWithoutTurnAsync(call, kind, request, body).ConfigureAwait(false);
             if (_reads.IsOutdated(authorization))
                 error ??= EtcdErrors.AuthOldRevision;
             if (error is null && !_reads.IsCurrent(authorization))
@@ -192,10 +196,40 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return headers.Answer(reply.Revision, reply.Body);
     }
 
+    private (EtcdError? Error, Revision Revision) EvaluateInTurn(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
+    {
+        try
+        {
+            return Evaluate(kind, request, body, mayUseDisk: true);
+        }
+        finally
+        {
+            _disk.GiveBack();
+        }
+    }
+
+    /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
+    private async ValueTask<(EtcdError? Error, Revision Revision)> EvaluateWithoutTurnAsync(
+        GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
+    {
+        try
+        {
+            return Evaluate(kind, request, body, mayUseDisk: false);
+        }
+        catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
+        {
+            body.Release();
+        }
+
+        return await _disk.TakeAsync(call).ConfigureAwait(false) ? EvaluateInTurn(kind, request, body) : (EtcdErrors.Timeout, Revision.Zero);
+    }
+
     /// <summary>Closes the view before the answer is sent, so that a slow client does not keep old data in the store.</summary>
-    private (EtcdError? Error, Revision Revision) Evaluate(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
+    private (EtcdError? Error, Revision Revision) Evaluate(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body, bool mayUseDisk)
     {
         using var view = node.OpenView();
+        if (!mayUseDisk)
+            view.StayInMemory();
         var reads = 1;
         var error = kind switch
         {
@@ -207,10 +241,18 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return (error, view.Current);
     }
 
+    /// <summary>Reads a chunk, and ends the caller's turn at the disk.</summary>
     private EtcdError? NextChunk(RangeStream stream, ByteWriter chunk)
     {
-        using var view = node.OpenView();
-        return stream.Next(view, chunk);
+        try
+        {
+            using var view = node.OpenView();
+            return stream.Next(view, chunk);
+        }
+        finally
+        {
+            _disk.GiveBack();
+        }
     }
 
     /// <summary>Encodes the start of a RangeStreamResponse. The chunk is its field 1; only the last response has a header.</summary>

@@ -45,16 +45,22 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
         if (slice == 0)
             return false;
-        try
-        {
-            var value = RocksDbNative.rocksdb_pinnableslice_value(slice, out var length);
-            destination.Write(new ReadOnlySpan<byte>(value, checked((int)length)));
-            return true;
-        }
-        finally
-        {
-            RocksDbNative.rocksdb_pinnableslice_destroy(slice);
-        }
+        CopyAndFree(slice, destination);
+        return true;
+    }
+
+    /// <summary>
+    /// For options that forbid the disk. Depending on its version and on the missing block, RocksDB reports a read that needs the disk as an
+    /// error or as an empty value (GetContext::MarkKeyMayExist). So only a value with content counts.
+    /// </summary>
+    public bool TryGetCached(ReadOptionsHandle options, ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
+    {
+        nint error = 0;
+        nint slice;
+        fixed (byte* bytes = key)
+            slice = RocksDbNative.rocksdb_get_pinned(this, options, bytes, (nuint)key.Length, ref error);
+        ErrorString.Discard(error);
+        return slice != 0 && CopyAndFree(slice, destination) > 0;
     }
 
     public void Flush(FlushOptionsHandle options)
@@ -113,6 +119,20 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     }
 
     protected override void Destroy(nint pointer) => RocksDbNative.rocksdb_close(pointer);
+
+    private static nuint CopyAndFree(nint slice, IBufferWriter<byte> destination)
+    {
+        try
+        {
+            var value = RocksDbNative.rocksdb_pinnableslice_value(slice, out var length);
+            destination.Write(new ReadOnlySpan<byte>(value, checked((int)length)));
+            return length;
+        }
+        finally
+        {
+            RocksDbNative.rocksdb_pinnableslice_destroy(slice);
+        }
+    }
 
     private static byte[] ZeroTerminated(string text) => Encoding.UTF8.GetBytes(text + '\0');
 }

@@ -13,6 +13,8 @@ internal static class ErrorString
             Throw(error, notFoundMeans);
     }
 
+    public static void Discard(nint error) => RocksDbNative.rocksdb_free(error);
+
     [DoesNotReturn]
     private static void Throw(nint error, StorageFailure notFoundMeans)
     {

@@ -214,6 +214,9 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_readoptions_set_readahead_size(ReadOptionsHandle options, nuint value);
 
     [LibraryImport(Library)]
+    internal static partial void rocksdb_readoptions_set_read_tier(ReadOptionsHandle options, int tier);
+
+    [LibraryImport(Library)]
     internal static partial void rocksdb_readoptions_set_fill_cache(ReadOptionsHandle options, byte value);
 
     [LibraryImport(Library)]

@@ -109,6 +109,14 @@ internal sealed unsafe class ReadOptionsHandle : RocksHandle
         RocksDbNative.rocksdb_readoptions_set_iterate_upper_bound(this, _upperBound, (nuint)upperBoundExclusive.Length);
     }
 
+    /// <summary>Options for reading only memory tables and the block cache (kBlockCacheTier in options.h).</summary>
+    public static ReadOptionsHandle WithoutDisk()
+    {
+        var options = new ReadOptionsHandle(upperBoundExclusive: [], fillCache: false, aheadBytes: 0);
+        RocksDbNative.rocksdb_readoptions_set_read_tier(options, 1);
+        return options;
+    }
+
     protected override void Destroy(nint pointer)
     {
         RocksDbNative.rocksdb_readoptions_destroy(pointer);

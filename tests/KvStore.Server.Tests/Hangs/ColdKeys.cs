@@ -1,0 +1,22 @@
+using System.Security.Cryptography;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Keys whose values a member has only in the files of its store, each in a block of its own.</summary>
+internal static class ColdKeys
+{
+    public static string Name(int number) => FormattableString.Invariant($"cold/{number:d4}");
+
+    /// <summary>Writes them through the first channel. Then every member moves them from memory to its files.</summary>
+    public static async Task WriteAsync(int count, params GrpcChannel[] members)
+    {
+        await Task.WhenAll(Enumerable.Range(0, count).Select(i => members[0].PutAsync(Name(i), Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000)))));
+        foreach (var member in members)
+        {
+            await member.GetAsync("absent");
+            await member.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
+        }
+    }
+}
