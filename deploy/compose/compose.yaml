@@ -21,7 +21,7 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   tmpfs: [/tmp]
-  stop_grace_period: 10s
+  stop_grace_period: 15s
 
 x-environment: &environment
   ETCD_LISTEN_CLIENT_URLS: https://0.0.0.0:2379

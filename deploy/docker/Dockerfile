@@ -29,7 +29,7 @@ USER 10379:10379
 WORKDIR /var/lib/kvstore
 VOLUME /var/lib/kvstore
 EXPOSE 2379 2380
-# After SIGTERM the member hands its leadership over, and exits within two seconds.
+# After SIGTERM the member hands its leadership over, and exits: usually within two seconds, always within ten.
 STOPSIGNAL SIGTERM
 # With TLS, set KVCTL_ENDPOINTS, KVCTL_CACERT, KVCTL_CERT and KVCTL_KEY, so that kvctl can connect.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s --retries=3 CMD ["kvctl", "endpoint", "health"]

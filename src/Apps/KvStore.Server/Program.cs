@@ -9,11 +9,16 @@ internal static class Program
     public static async Task<int> Main(string[] arguments)
     {
         ProcessSignals.Prepare();
+        using var stop = new ProcessStop();
         OpenFiles.RaiseLimit();
         try
         {
             if (arguments is [(ProxyProcess.Gateway or ProxyProcess.GrpcProxy) and var proxy, .. var words])
-                return ProxyHelp.IsAskedFor(words) ? Print(output => ProxyHelp.Write(proxy, output)) : await ProxyProcess.RunAsync(proxy, words).ConfigureAwait(false);
+            {
+                return ProxyHelp.IsAskedFor(words)
+                    ? Print(output => ProxyHelp.Write(proxy, output))
+                    : stop.Finish(await ProxyProcess.RunAsync(proxy, words, stop).ConfigureAwait(false));
+            }
 
             var commandLine = ServerCommandLine.Read(arguments);
             switch (commandLine.Action)
@@ -25,7 +30,7 @@ internal static class Program
             }
 
             var options = ServerOptionsReader.Read(Settings.Join(commandLine, Environment()));
-            var code = await MemberProcess.RunAsync(options).ConfigureAwait(false);
+            var code = stop.Finish(await MemberProcess.RunAsync(options, stop).ConfigureAwait(false));
             // After a failed start, a store may still be open. Its threads would keep the process alive.
             if (code != 0)
                 ProcessEnd.Now(code);
@@ -33,8 +38,9 @@ internal static class Program
         }
         catch (ConfigurationException exception)
         {
+            stop.Limit();
             await Console.Error.WriteLineAsync(exception.Message).ConfigureAwait(false);
-            return exception.ExitCode;
+            return stop.Finish(exception.ExitCode);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Runtime.InteropServices;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using Serilog;
@@ -20,11 +19,11 @@ internal static class MemberProcess
     /// <summary>Set once, before the first lane starts.</summary>
     private static bool _logsErrorsToStandardError;
 
-    public static async Task<int> RunAsync(ServerOptions options)
+    public static async Task<int> RunAsync(ServerOptions options, ProcessStop stop)
     {
         // This must be done before anything large is allocated.
         BoundHeap(options.Memory);
-        using var logger = LogSetup.Create(options);
+        var logger = stop.OpenLog(options);
         _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
         logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
         if (options.ConfigFilePath is { } path)
@@ -38,32 +37,10 @@ internal static class MemberProcess
             ("write-buffer-bytes", options.Memory.WriteBufferBytes));
 
         var ending = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var stop = new CancellationTokenSource();
-        PosixSignal? first = null;
-        void OnSignal(PosixSignalContext context)
-        {
-            // The default action would end the process before the leadership is transferred.
-            context.Cancel = true;
-            if (ending.TrySetResult(0))
-            {
-                first = context.Signal;
-                logger.Info("received signal; shutting down", ("signal", context.Signal switch { PosixSignal.SIGINT => "interrupt", PosixSignal.SIGQUIT => "quit", _ => "terminated" }));
-                stop.Cancel();
-            }
-            else if (context.Signal == first)
-            {
-                // The second signal of the same kind stops the process at once. A different signal does not, because a terminal and a script may both send one.
-                End(logger, reason: null);
-            }
-        }
-
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
-        // Without this, the web server's own handler would ignore the signal.
-        using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);
+        using var asked = stop.Asked.Register(() => ending.TrySetResult(0));
         try
         {
-            var code = await ServeAsync(options, logger, ending, stop.Token).ConfigureAwait(false);
+            var code = await ServeAsync(options, logger, ending, stop).ConfigureAwait(false);
             logger.Info("stopped");
             return code;
         }
@@ -121,21 +98,23 @@ internal static class MemberProcess
         GC.RefreshMemoryLimit();
     }
 
-    private static async Task<int> ServeAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, CancellationToken stop)
+    private static async Task<int> ServeAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, ProcessStop stop)
     {
         KvServer? server = null;
         try
         {
-            server = await KvServer.StartAsync(options, logger, ending, stop).ConfigureAwait(false);
+            server = await KvServer.StartAsync(options, logger, ending, stop.Asked).ConfigureAwait(false);
             return await ending.Task.ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {
             // stopped while joining the cluster, before the node started
             return 0;
         }
         finally
         {
+            // Also without a signal: a member that was removed must end, too.
+            stop.Limit();
             if (server is not null)
                 await server.DisposeAsync().ConfigureAwait(false);
         }

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-using KvStore.Platform.Linux;
 using Serilog;
 
 namespace KvStore.Server;
@@ -23,37 +21,21 @@ internal static class ProxyProcess
 
     public static FlagSet FlagsOf(string name) => name == Gateway ? GatewayFlags.Flags : GrpcProxyFlags.Flags;
 
-    public static async Task<int> RunAsync(string name, string[] words)
+    public static async Task<int> RunAsync(string name, string[] words, ProcessStop stop)
     {
         if (words[0] != "start")
             throw new ConfigurationException($"unknown command \"{words[0]}\"; run `kvstore {name} start`");
         var line = new ProxyCommandLine(FlagsOf(name), words[1..]);
         IProxyCommand command = name == Gateway ? new GatewayCommand(line) : new GrpcProxyCommand(line);
-        using var logger = LogSetup.Create(command.Hosting);
+        var logger = stop.OpenLog(command.Hosting);
         foreach (var warning in line.Warnings)
             logger.Warn(warning);
 
-        using var stop = new CancellationTokenSource();
-        PosixSignal? first = null;
-        void OnSignal(PosixSignalContext context)
-        {
-            context.Cancel = true;
-            // As in a member, only a second signal of the same kind stops the process at once.
-            if (context.Signal == first)
-                ProcessEnd.Now(1);
-            first ??= context.Signal;
-            logger.Info("received signal; shutting down");
-            _ = stop.CancelAsync();
-        }
-
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal);
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
-        using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);
         try
         {
-            await command.RunAsync(logger, SystemdNotification.Ready, stop.Token).ConfigureAwait(false);
+            await command.RunAsync(logger, SystemdNotification.Ready, stop.Asked).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {
             // The signal came while the proxy looked for its endpoints.
         }

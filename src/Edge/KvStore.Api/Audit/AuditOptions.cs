@@ -28,7 +28,7 @@ public sealed record AuditOptions
     /// <summary>The pause after a failed write.</summary>
     public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long a stopping member waits for a file that hangs. systemd ends the member after 10 s.</summary>
+    /// <summary>How long a stopping member waits for a file that hangs. The whole stop may take 9 s.</summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Callers that are remembered after they gave up on a command. A guess: several times the calls that wait on a busy member.</summary>

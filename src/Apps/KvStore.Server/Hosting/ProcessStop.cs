@@ -1,0 +1,112 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
+using KvStore.Platform.Linux;
+using Serilog;
+using Serilog.Core;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Turns signals into an orderly stop of a member or a proxy, and ends the process if that takes too long, because a file may hang at any
+/// step. That is as safe as a crash: everything acknowledged is in the log. It needs no thread of the pool.
+/// </summary>
+internal sealed class ProcessStop : IDisposable
+{
+    private const int ExitFailure = 1;
+
+    /// <summary>
+    /// Enough to transfer the leadership and to finish snapshots. With <see cref="LastLineTime"/> it stays below the 10 s that the manual
+    /// states, and that Docker waits by default.
+    /// </summary>
+    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(9);
+
+    private static readonly TimeSpan LastLineTime = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>How long a process that has stopped waits for the rest of its log to be written.</summary>
+    private static readonly TimeSpan LogTimeMax = TimeSpan.FromSeconds(2);
+
+    private readonly CancellationTokenSource _asked = new();
+    private readonly PosixSignalRegistration[] _signals;
+    private readonly Lock _lock = new();
+    private volatile Logger? _logger;
+    private PosixSignal? _first;
+    private int _isLimited;
+    private int _isClosing;
+
+    /// <summary>Create it before any file is read. The first process of a container ignores the signals that it does not handle.</summary>
+    public ProcessStop() =>
+        // SIGQUIT too, because the web server's own handler would ignore it.
+        _signals = [.. new[] { PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGQUIT }.Select(signal => PosixSignalRegistration.Create(signal, OnSignal))];
+
+    /// <summary>Cancelled by the first signal.</summary>
+    public CancellationToken Asked => _asked.Token;
+
+    /// <summary>Creates the log. Until then there is nothing to put in order, and a signal ends the process at once.</summary>
+    public ILogger OpenLog(ServerOptions options) => _logger = LogSetup.Create(options);
+
+    /// <summary>The process ends within the time limit from now on. A signal also does this.</summary>
+    public void Limit()
+    {
+        if (Interlocked.Exchange(ref _isLimited, 1) == 0)
+            new Thread(EndAtTheLimit) { Name = "stop limit", IsBackground = true }.Start();
+    }
+
+    /// <summary>Writes the rest of the log, and returns the exit code. If the log hangs, it ends the process with that code.</summary>
+    public int Finish(int code)
+    {
+        var closing = new Thread(CloseLog) { Name = "last lines", IsBackground = true };
+        closing.Start();
+        if (!closing.Join(LogTimeMax))
+            ProcessEnd.Now(code);
+        return code;
+    }
+
+    public void Dispose()
+    {
+        // The source of the token stays usable, for a signal that is being handled. It holds no handle.
+        foreach (var signal in _signals)
+            signal.Dispose();
+    }
+
+    private void OnSignal(PosixSignalContext context)
+    {
+        // The default action would end the process before the leadership is transferred.
+        context.Cancel = true;
+        var (name, number) = context.Signal switch { PosixSignal.SIGINT => ("interrupt", 2), PosixSignal.SIGQUIT => ("quit", 3), _ => ("terminated", 15) };
+        if (_logger is not { } logger)
+        {
+            // The code that a shell reports for a process that a signal has ended.
+            ProcessEnd.Now(128 + number);
+            return;
+        }
+
+        PosixSignal? before;
+        lock (_lock)
+            (before, _first) = (_first, _first ?? context.Signal);
+        // The second signal of the same kind ends the process at once. A different one does not: a terminal and a script may both send one.
+        if (before == context.Signal)
+            End();
+        if (before is not null)
+            return;
+        Limit();
+        logger.Info("received signal; shutting down", ("signal", name));
+        _asked.Cancel();
+    }
+
+    private void EndAtTheLimit()
+    {
+        Thread.Sleep(StopTimeMax);
+        _logger?.FatalEvent("could not stop in time, so the process ends now; check whether a disk or a mount hangs", ("waited", StopTimeMax));
+        End();
+    }
+
+    [DoesNotReturn]
+    private void End() => ProcessEnd.Now(ExitFailure, CloseLog, LastLineTime);
+
+    /// <summary>Closes the log only once, although the limit or a signal may come while it is being closed.</summary>
+    private void CloseLog()
+    {
+        if (Interlocked.Exchange(ref _isClosing, 1) == 0)
+            _logger?.Dispose();
+    }
+}

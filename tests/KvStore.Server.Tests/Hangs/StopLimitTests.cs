@@ -1,0 +1,129 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using KvStore.Grpc.Client;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>SIGTERM ends the process within ten seconds, whatever hangs.</summary>
+public sealed class StopLimitTests
+{
+    private const string TooLate = "could not stop in time, so the process ends now";
+
+    private static readonly TimeSpan Stated = TimeSpan.FromSeconds(10);
+
+    /// <summary>For a machine that does not run the process, or this test, at once. Without the limit, the process never ends.</summary>
+    private static readonly TimeSpan Slack = TimeSpan.FromSeconds(2);
+
+    // One test, so that all wait for the limit at the same time.
+    [Fact]
+    public Task Process_WhileAFileHangs_EndsAtTheLimit() => Task.WhenAll(
+        MemberWithHangingLogAsync(),
+        StartingAsync(static (data, file) => ServerProcess.OneMember(Checkout.Server, data, "--peer-cert-file", file, "--peer-key-file", file)),
+        StartingAsync(static (_, file) => Proxy(file)));
+
+    [Fact]
+    public async Task Member_WhileItsConfigurationHangs_EndsAtOnce()
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--config-file", Hanging(disk, folder)).In(disk.Environment);
+        member.Start();
+        await disk.UntilHeldAsync();
+
+        (await TerminateAsync(member)).Should().Be(128 + ChildProcess.SignalTerminate);
+    }
+
+    [Theory]
+    [InlineData("stderr")]
+    [InlineData("file")]
+    public async Task Member_WhoseLogLinesHang_ServesAndStopsInOrder(string output)
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        var lines = folder.Combine("lines.log");
+        // Every call is slow by this measure, and is logged.
+        using var member = ServerProcess.OneMember("sh", folder.Combine("data"), "--log-level", "debug", "--warning-unary-request-duration", "1ns")
+            .With(output == "file" ? ["--log-outputs", lines] : [])
+            .Behind("-c", """lines=$0; exec "$@" 2>>"$lines" """, lines, Checkout.Server).In(disk.Environment);
+        disk.Hang(DiskCall.Write, lines);
+        member.Start();
+        await disk.UntilHeldAsync();
+        using var channel = new GrpcChannel("http://" + member.Endpoint);
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        while (!await member.IsHealthyAsync())
+            await poll.WaitForNextTickAsync(timeout.Token);
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "v")));
+
+        (await TerminateAsync(member)).Should().Be(0);
+    }
+
+    [Theory]
+    [InlineData("deploy/systemd/kvstore.service", @"TimeoutStopSec=(\d+)")]
+    [InlineData("deploy/compose/compose.yaml", @"stop_grace_period: (\d+)s")]
+    [InlineData("deploy/kubernetes/statefulset.yaml", @"terminationGracePeriodSeconds: (\d+)")]
+    public void Supervisor_WaitsLongerThanTheLimit(string file, string setting)
+    {
+        var seconds = Regex.Match(File.ReadAllText(Path.Combine(Checkout.Root, file)), setting).Groups[1].Value;
+        TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture)).Should().BeGreaterThan(Stated);
+    }
+
+    private static async Task MemberWithHangingLogAsync()
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data")).In(disk.Environment);
+        member.Start();
+        await member.UntilReadyAsync();
+        using var channel = new GrpcChannel("http://" + member.Endpoint);
+        await channel.PutAsync("acknowledged", "v");
+        disk.HangLog();
+        _ = channel.PutAsync("unknown", "v");
+        await disk.UntilHeldAsync();
+
+        (await TerminateAsync(member)).Should().Be(1);
+
+        member.Process.Errors.Should().Contain(TooLate);
+        disk.Release();
+        member.Start();
+        await member.UntilReadyAsync();
+        using var again = new GrpcChannel("http://" + member.Endpoint);
+        (await again.GetAsync("acknowledged")).Count.Should().Be(1);
+    }
+
+    private static async Task StartingAsync(Func<string, string, ServerProcess> withCertificate)
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        using var process = withCertificate(folder.Combine("data"), Hanging(disk, folder)).In(disk.Environment);
+        process.Start();
+        await disk.UntilHeldAsync();
+
+        (await TerminateAsync(process)).Should().Be(1);
+
+        process.Process.Errors.Should().Contain(TooLate);
+    }
+
+    private static string Hanging(HangingDisk disk, TestFolder folder)
+    {
+        var file = folder.Combine("hanging");
+        File.WriteAllText(file, "never read");
+        disk.Hang(DiskCall.Read, file);
+        return file;
+    }
+
+    private static ServerProcess Proxy(string certificate)
+    {
+        var ports = FreePorts.Take(2);
+        return new ServerProcess(Checkout.Server, "proxy", ports[0], 0,
+            ["grpc-proxy", "start", "--listen-addr", $"127.0.0.1:{ports[0]}", "--endpoints", $"https://127.0.0.1:{ports[1]}", "--cacert", certificate]);
+    }
+
+    private static async Task<int> TerminateAsync(ServerProcess process)
+    {
+        process.Process.Signal(ChildProcess.SignalTerminate);
+        await process.Process.WaitForExitAsync(Stated + Slack);
+        return process.Process.ExitCode;
+    }
+}
