@@ -1,0 +1,70 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>A member that is only busy does not count as sick. KVSTORE_LOAD_MINUTES=10 runs it.</summary>
+[Collection(nameof(WholeMachine))]
+public sealed class FullLoadTests(ITestOutputHelper output)
+{
+    private const int CallersOfAMember = 128;
+    private const int Keys = 200_000;
+
+    /// <summary>Keeps the store below its quota, and adds sweeps and merges to the load.</summary>
+    private static readonly TimeSpan CompactInterval = TimeSpan.FromSeconds(10);
+
+    private long _answers;
+
+    public static bool IsAskedFor => Minutes is not null;
+
+    private static string? Minutes => Environment.GetEnvironmentVariable("KVSTORE_LOAD_MINUTES");
+
+    [Fact(Skip = "set KVSTORE_LOAD_MINUTES", SkipUnless = nameof(IsAskedFor))]
+    public async Task FullLoad_WithoutFaults_CausesNoElection()
+    {
+        using var cluster = new HangingCluster();
+        await cluster.StartAsync(3);
+        var before = await cluster.UntilSoundAsync();
+        using var over = new CancellationTokenSource(TimeSpan.FromMinutes(double.Parse(Minutes!, CultureInfo.InvariantCulture)));
+
+        var callers = cluster.Members.SelectMany(member => Enumerable.Range(0, CallersOfAMember).Select(_ => CallAsync(member.Channel, over.Token)));
+        await Task.WhenAll([.. callers, CompactAsync(cluster.Members[0].Channel, over.Token)]);
+
+        output.WriteLine($"{_answers} calls were answered");
+        var after = await cluster.UntilSoundAsync();
+        (after.Leader.Name, after.Term).Should().Be((before.Leader.Name, before.Term));
+        await cluster.AssertAgreeAsync();
+    }
+
+    /// <summary>Sends each call as soon as the last is answered: mostly small puts, some large ones, reads, and deletions of a thousand keys.</summary>
+    private async Task CallAsync(GrpcChannel channel, CancellationToken until)
+    {
+        while (!until.IsCancellationRequested)
+        {
+            var key = FormattableString.Invariant($"load/{Random.Shared.Next(Keys):d6}");
+            var thousand = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key[..^3]), RangeEnd = ByteString.CopyFromUtf8(key[..^3] + ":") };
+            Task call = Random.Shared.Next(10_000) switch
+            {
+                < 2 => channel.UnaryAsync("/etcdserverpb.KV/DeleteRange", thousand, DeleteRangeResponse.Parser, cancellationToken: CancellationToken.None),
+                < 12 => channel.PutAsync(key, new string('v', 200_000)),
+                < 2_000 => channel.GetAsync(key),
+                _ => channel.PutAsync(key, new string('v', 256)),
+            };
+            await call;
+            Interlocked.Increment(ref _answers);
+        }
+    }
+
+    private static async Task CompactAsync(GrpcChannel channel, CancellationToken until)
+    {
+        using var pace = new PeriodicTimer(CompactInterval);
+        using var ending = until.Register(pace.Dispose);
+        while (await pace.WaitForNextTickAsync(CancellationToken.None))
+        {
+            var request = new CompactionRequest { Revision = (await channel.GetAsync("absent")).Header.Revision };
+            await channel.UnaryAsync("/etcdserverpb.KV/Compact", request, CompactionResponse.Parser, cancellationToken: CancellationToken.None);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// A client that stays with one member. It renews a lease of 3 s, writes, reads, and waits for the events of its writes. A refused call is
+/// repeated, and counts as one wait until it succeeds.
+/// </summary>
+internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
+{
+    private const int LeaseSeconds = 3;
+
+    /// <summary>etcd's clients renew after a third of the time to live.</summary>
+    private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(LeaseSeconds / 3.0);
+
+    private static readonly TimeSpan CallInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<string, TimeSpan> _longest = new(StringComparer.Ordinal);
+    private long _lease;
+
+    public HangingMember Member => member;
+
+    /// <summary>The longest wait for each kind of answer.</summary>
+    public IReadOnlyDictionary<string, TimeSpan> Longest => _longest;
+
+    public ConcurrentDictionary<string, int> Refusals { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The revisions of the acknowledged puts, by key.</summary>
+    public Dictionary<string, long> Acknowledged { get; } = new(StringComparer.Ordinal);
+
+    public bool HasLostLease { get; private set; }
+
+    public async Task GrantAsync()
+    {
+        _lease = (await member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = LeaseSeconds }, LeaseGrantResponse.Parser)).ID;
+        var put = new PutRequest { Key = ByteString.CopyFromUtf8($"lock/{_lease}"), Lease = _lease };
+        await member.Channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser);
+    }
+
+    /// <summary>Calls that have begun are finished after <paramref name="until"/>, so that every wait counts in full.</summary>
+    public Task RunAsync(CancellationToken until) => Task.WhenAll(
+        RepeatAsync(RenewInterval, RenewAsync, until), RepeatAsync(CallInterval, WriteAsync, until), RepeatAsync(CallInterval, ReadAsync, until));
+
+    private static async Task RepeatAsync(TimeSpan interval, Func<Task> work, CancellationToken until)
+    {
+        using var pace = new PeriodicTimer(interval);
+        using var ending = until.Register(pace.Dispose);
+        while (await pace.WaitForNextTickAsync(CancellationToken.None))
+            await work();
+        await work();
+    }
+
+    private async Task RenewAsync()
+    {
+        var request = new LeaseKeepAliveRequest { ID = _lease };
+        var renewed = await TimeAsync("renewal", () => member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseKeepAlive", request, LeaseKeepAliveResponse.Parser));
+        if (renewed.TTL != LeaseSeconds)
+            HasLostLease = true;
+    }
+
+    private async Task WriteAsync()
+    {
+        var key = $"writer/{_lease}/{Acknowledged.Count}";
+        var revision = (await TimeAsync("put", () => member.Channel.PutAsync(key, key))).Header.Revision;
+        Acknowledged[key] = revision;
+        await TimeAsync("event", async () =>
+        {
+            using var timeout = new CancellationTokenSource(Patience);
+            await watcher.UntilSeenAsync(revision, timeout.Token);
+            return revision;
+        });
+    }
+
+    private async Task ReadAsync()
+    {
+        if ((await TimeAsync("read", () => member.Channel.GetAsync($"lock/{_lease}"))).Count == 0)
+            HasLostLease = true;
+    }
+
+    private async Task<T> TimeAsync<T>(string kind, Func<Task<T>> call)
+    {
+        var began = Stopwatch.GetTimestamp();
+        using var pause = new PeriodicTimer(CallInterval);
+        while (true)
+        {
+            try
+            {
+                var answer = await call();
+                var waited = Stopwatch.GetElapsedTime(began);
+                _longest.AddOrUpdate(kind, waited, (_, before) => waited > before ? waited : before);
+                return answer;
+            }
+            catch (GrpcException refused) when (refused.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.ResourceExhausted)
+            {
+                Refusals.AddOrUpdate($"{kind}: {refused.Status.Message}", 1, static (_, count) => count + 1);
+            }
+
+            await pause.WaitForNextTickAsync();
+        }
+    }
+}
