@@ -143,6 +143,8 @@ run_tests() {
     ! grep -rq 'Checkout\.Promtool' --include='*.cs' "${projects[@]/#/tests/}" || need_promtool
     local project
     for project in "${projects[@]}"; do build "tests/$project"; done
+    # One of its tests looks at the kvctl that is handed out, of whichever build.
+    [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl
     exec "$TESTS" "${options[@]}" tests "${projects[@]}" </dev/null
   fi
   fetch_peers
