@@ -93,7 +93,7 @@ public sealed class OddEntryTests
         machine.Put("a", new string('v', 3_000));
         machine.Put("b", new string('v', 3_000));
         var reply = machine.Txn(new TxnRequest { Success = { Replace("a"), Replace("b") } });
-        reply.Error.Should().Be(EtcdErrors.ResponseTooLarge);
+        reply.Error.Should().Be(KvStoreErrors.AppliedWithoutResponse);
         machine.RangeDone("a", "c").Kvs.Select(static pair => pair.Version).Should().Equal(2, 2);
     }
 

@@ -53,7 +53,7 @@ internal sealed class MemoryMember : IAsyncDisposable
             Name = state.Name,
             ClientUrls = state.ClientUrls,
             Wal = new WalOptions { SegmentBytes = SegmentBytes },
-            Applier = new ApplierOptions { IsAwaitedHere = _calls.IsAwaited, Tokens = _tokens },
+            Applier = new ApplierOptions { IsAwaitedHere = _calls.IsAwaited, ResponseBytesFree = _calls.ResponseBytesFree, Tokens = _tokens },
         };
         // etcd's default peer URL and token give etcd's default IDs. Nothing listens at this URL.
         _node = KvNode.Start(platform, options, BootstrapPlan.Found([(state.Name, ["http://localhost:2380"])], "etcd-cluster", state.Name));

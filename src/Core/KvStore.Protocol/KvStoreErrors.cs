@@ -15,6 +15,10 @@ public static class KvStoreErrors
     public static readonly EtcdError AuditLogBehind =
         new(GrpcCode.ResourceExhausted, "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later");
 
+    /// <summary>Unavailable is the code by which clients know that a write may have taken effect.</summary>
+    public static readonly EtcdError AppliedWithoutResponse =
+        new(GrpcCode.Unavailable, "kvstore: the request was applied, but its response is too large for this member: read the keys in pages");
+
     public static readonly EtcdError NoSpaceForCopy =
         new(GrpcCode.ResourceExhausted, "kvstore: not enough disk space on this member to take a snapshot");
 

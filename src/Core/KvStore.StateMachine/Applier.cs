@@ -16,14 +16,11 @@ namespace KvStore.StateMachine;
 /// index, because everything that can refuse it is checked before its first write (M4, M5). A-4: a command of an unknown kind stops
 /// the member, because skipping it would make the states differ (C14). A-5: an entry with any other content is applied or refused,
 /// with the same result on every member. An exception here would stop all members, and again after each restart.
+/// a command's changes do not depend on its response, which this member may have no memory for (<see cref="CommandResponse"/>).
 /// </remarks>
 public sealed class Applier
 {
-    // The buffer of a reply is reused up to this size; a larger one is released.
-    private const int KeptBodyBytes = 1024 * 1024;
-
     private readonly MvccWriter _writer;
-    private readonly ApplierOptions _options;
     private readonly KvApplier _keys;
     private readonly TxnApplier _txns;
     private readonly LeaseApplier _leases;
@@ -31,23 +28,23 @@ public sealed class Applier
     private readonly ClusterApplier _cluster;
     private readonly AuthApplier _auth;
     private readonly LimitApplier _limits;
+    private readonly CommandResponse _response;
     private long _leasesGranted;
     private long _leasesRevoked;
-    private ByteWriter _body = new(4096);
 
     /// <summary>Loads leases, members, alarms, limits and users from the store of <paramref name="keys"/>.</summary>
     public Applier(MvccStore keys, IOrderedStore store, ApplierOptions options, ITraceSink trace)
     {
         Check.That(options.ResponseBytesMax > 0, "ResponseBytesMax is positive");
         _writer = keys.Writer;
-        _options = options;
         State = new AppliedState(keys.ConsistentIndex, keys.ConsistentTerm);
         Committed = State;
         Leases = new Lessor(options.Leases);
         LeaseRecords.Load(store, _writer, Leases);
         _limits = new LimitApplier(_writer, store);
-        _keys = new KvApplier(_writer, Leases, _limits);
-        _txns = new TxnApplier(_writer, _keys, _limits, options.ResponseBytesMax);
+        _response = new CommandResponse(_writer, options);
+        _keys = new KvApplier(_writer, Leases, _limits, _response);
+        _txns = new TxnApplier(_writer, _keys, _limits, _response);
         _leases = new LeaseApplier(_writer, Leases, trace);
         _alarms = new AlarmApplier(_writer, AlarmTable.Load(store));
         _cluster = new ClusterApplier(_writer, store);
@@ -114,6 +111,7 @@ public sealed class Applier
         MetaRecords.PutConsistent(_writer.Batch, State.Index, State.Term);
         var batch = _writer.Commit();
         Committed = State;
+        _response.OnCommitted();
         return batch;
     }
 
@@ -124,50 +122,49 @@ public sealed class Applier
             return new Reply { Error = EtcdErrors.MalformedRequest, Revision = _writer.Current };
         LastCommand = command.Kind;
 
-        var body = _options.IsAwaitedHere(command.Request) ? _body : null;
-        _body.Clear();
+        _response.Begin(command.Request);
         var sweep = Revision.Zero;
         // Alarms apply to every caller. While an alarm is active, the caller's permissions are still checked (#22386).
-        var error = Alarms.Refusal(command) ?? _auth.Refusal(command, Leases) ?? Dispatch(command, entry.Index, now, body, ref sweep);
+        var error = Alarms.Refusal(command) ?? _auth.Refusal(command, Leases) ?? Dispatch(command, entry.Index, now, ref sweep);
         var reply = new Reply
         {
             Request = command.Request,
             Error = error,
-            Body = error is null ? TakeBody() : default,
+            Body = error is null ? _response.Take() : default,
             Revision = _writer.Current,
             AnswerAfterSweepOf = sweep,
         };
         return reply;
     }
 
-    private EtcdError? Dispatch(in CommandFields command, LogIndex index, Instant now, ByteWriter? body, ref Revision sweep)
+    private EtcdError? Dispatch(in CommandFields command, LogIndex index, Instant now, ref Revision sweep)
     {
         switch (command.Kind)
         {
             case CommandKind.Put:
-                return PutFields.TryRead(command.Operation, out var put) ? _keys.ApplyPut(put, body) : EtcdErrors.MalformedRequest;
+                return PutFields.TryRead(command.Operation, out var put) ? _keys.ApplyPut(put) : EtcdErrors.MalformedRequest;
             case CommandKind.DeleteRange:
                 return DeleteRangeFields.TryRead(command.Operation, out var delete)
-                    ? _keys.ApplyDeleteRange(delete, body, _options.ResponseBytesMax)
+                    ? _keys.ApplyDeleteRange(delete)
                     : EtcdErrors.MalformedRequest;
             case CommandKind.Txn:
-                return TxnFields.TryRead(command.Operation, out var txn) ? _txns.Apply(txn, body) : EtcdErrors.MalformedRequest;
+                return TxnFields.TryRead(command.Operation, out var txn) ? _txns.Apply(txn) : EtcdErrors.MalformedRequest;
             case CommandKind.Compaction:
                 return ApplyCompaction(command.Operation, ref sweep);
             case CommandKind.LeaseGrant:
-                return Counted(_leases.ApplyGrant(command.Operation, now, _body), ref _leasesGranted);
+                return Counted(_leases.ApplyGrant(command.Operation, now, _response.Body), ref _leasesGranted);
             case CommandKind.LeaseRevoke:
                 return Counted(_leases.ApplyRevoke(command.Operation, expired: command.Request.IsNone), ref _leasesRevoked);
             case CommandKind.LeaseCheckpoint:
                 return _leases.ApplyCheckpoint(command.Operation);
             case CommandKind.Alarm:
-                return _alarms.Apply(command.Operation, _body);
+                return _alarms.Apply(command.Operation, _response.Body);
             case CommandKind.LimitSet or CommandKind.LimitSetWithByteRate:
-                return _limits.ApplySet(command.Kind, command.Operation, _body);
+                return _limits.ApplySet(command.Kind, command.Operation, _response.Body);
             case CommandKind.LimitRemove:
                 return _limits.ApplyRemove(command.Operation);
             default:
-                return AuthApplier.Handles(command.Kind) ? _auth.Apply(command, index, _body) : _cluster.Apply(command);
+                return AuthApplier.Handles(command.Kind) ? _auth.Apply(command, index, _response.Body) : _cluster.Apply(command);
         }
     }
 
@@ -206,26 +203,16 @@ public sealed class Applier
 
         if (!MembershipCommand.Parser.TryParse(entry.Data.Span, out var change))
             return new Reply { Error = EtcdErrors.MalformedRequest };
-        _body.Clear();
-        var error = _cluster.ApplyMembership(change, _body);
+        _response.Body.Clear();
+        var error = _cluster.ApplyMembership(change, _response.Body);
         // The Cluster service has revision 0 in its response headers.
         return new Reply
         {
             Request = new RequestId(change.RequestId),
             Error = error,
-            Body = error is null ? TakeBody() : default,
+            Body = error is null ? _response.Take() : default,
             Revision = Revision.Zero,
         };
-    }
-
-    private ReadOnlyMemory<byte> TakeBody()
-    {
-        if (_body.WrittenCount == 0)
-            return default;
-        ReadOnlyMemory<byte> body = _body.ToArray();
-        if (_body.Capacity > KeptBodyBytes)
-            _body = new ByteWriter(4096);
-        return body;
     }
 }
 
@@ -250,6 +237,9 @@ public sealed record ApplierOptions
     /// accepts much less (4 MiB; etcd's own client 2 GiB).
     /// </summary>
     public int ResponseBytesMax { get; init; } = ResponseBytesDefault;
+
+    /// <summary>The number of bytes that the member has memory for now, for the response to a waiting call.</summary>
+    public Func<RequestId, long> ResponseBytesFree { get; init; } = static _ => long.MaxValue;
 
     public LessorOptions Leases { get; init; } = new();
 

@@ -9,7 +9,7 @@ public readonly record struct Reply
     /// <summary>The id of the waiting call, or none.</summary>
     public RequestId Request { get; init; }
 
-    /// <summary>The reason why the command changed nothing, or null if it succeeded.</summary>
+    /// <summary>Null if the command succeeded. Otherwise it changed nothing, unless the code is Unavailable, DeadlineExceeded or Canceled.</summary>
     public EtcdError? Error { get; init; }
 
     /// <summary>

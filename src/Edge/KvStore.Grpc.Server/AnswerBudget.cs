@@ -43,6 +43,11 @@ public sealed class AnswerBudget
     /// <summary>Whether the budget is used up, which answers that could not be refused may have caused.</summary>
     public bool IsUsedUp => Volatile.Read(ref _heldBytes) >= _bytesMax;
 
+    /// <summary>
+    /// The memory that is left for answers of commands. They cannot wait for their turn, so they may exceed the budget, up to twice its size.
+    /// </summary>
+    internal long CommandBytesFree => Math.Max((2 * Math.Min(_bytesMax, long.MaxValue / 2)) - HeldBytes, 0);
+
     /// <summary>How many answers wait for memory.</summary>
     public int Waiting
     {

@@ -57,8 +57,8 @@ internal sealed class ApiHost : IAsyncDisposable
         ServeAsync(member, member, calls, options, security, answers);
 
     /// <summary>Serves a real node, which is disposed with the host.</summary>
-    public static Task<ApiHost> ServeAsync(SingleNode member, PendingCalls calls, ApiOptions options, CallerSecurity? security = null) =>
-        ServeAsync(member.Node, member, calls, options, security, answers: null);
+    public static Task<ApiHost> ServeAsync(SingleNode member, PendingCalls calls, ApiOptions options, CallerSecurity? security = null, AnswerBudget? answers = null) =>
+        ServeAsync(member.Node, member, calls, options, security, answers);
 
     private static async Task<ApiHost> ServeAsync(IKvNode node, IDisposable member, PendingCalls calls, ApiOptions options, CallerSecurity? security, AnswerBudget? answers)
     {

@@ -19,7 +19,7 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
         {
             DataDirectory = "data",
             TickInterval = TimeSpan.FromMilliseconds(10),
-            Applier = new ApplierOptions { IsAwaitedHere = calls.IsAwaited, Tokens = tokens ?? NoTokens.Instance },
+            Applier = new ApplierOptions { IsAwaitedHere = calls.IsAwaited, ResponseBytesFree = calls.ResponseBytesFree, Tokens = tokens ?? NoTokens.Instance },
         };
         _lanes = new ThreadLaneFactory((lane, exception) => Fatal = $"{lane}: {exception}");
         var clock = new MonotonicClock(TimeProvider.System);

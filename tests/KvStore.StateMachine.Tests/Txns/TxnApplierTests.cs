@@ -145,7 +145,7 @@ public sealed class TxnApplierTests : IDisposable
         using var machine = new Machine(new ApplierOptions { ResponseBytesMax = 100 });
         machine.Put("a", new string('x', 90));
         var reply = machine.Txn(new TxnRequest { Success = { Get("a"), Put("b", "1"), Get("a"), Get("a") } });
-        reply.Error.Should().Be(EtcdErrors.ResponseTooLarge);
+        reply.Error.Should().Be(KvStoreErrors.AppliedWithoutResponse);
         reply.Body.IsEmpty.Should().BeTrue();
         machine.RangeDone("b").Count.Should().Be(1);
     }

@@ -103,7 +103,7 @@ internal static class NodeSetup
             },
             StrictReconfigCheck = options.StrictReconfigurationCheck,
             LearnersMax = options.LearnersMax,
-            Applier = node.Applier with { IsAwaitedHere = calls.IsAwaited, Tokens = tokens },
+            Applier = node.Applier with { IsAwaitedHere = calls.IsAwaited, ResponseBytesFree = calls.ResponseBytesFree, Tokens = tokens },
         };
     }
 }

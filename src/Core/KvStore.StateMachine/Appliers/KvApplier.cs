@@ -14,30 +14,31 @@ internal sealed class KvApplier
     private readonly MvccWriter _writer;
     private readonly Lessor _leases;
     private readonly LimitApplier _limits;
+    private readonly CommandResponse _response;
     private readonly ByteWriter _scratch = new();
 
-    public KvApplier(MvccWriter writer, Lessor leases, LimitApplier limits)
+    public KvApplier(MvccWriter writer, Lessor leases, LimitApplier limits, CommandResponse response)
     {
         _writer = writer;
         _leases = leases;
         _limits = limits;
+        _response = response;
     }
 
-    /// <summary>Applies a Put outside of a transaction. <paramref name="body"/> is null if no call waits for the response.</summary>
-    public EtcdError? ApplyPut(in PutFields put, ByteWriter? body)
+    /// <summary>Applies a Put outside of a transaction.</summary>
+    public EtcdError? ApplyPut(in PutFields put)
     {
         if ((CheckPut(put) ?? _limits.Refusal(put)) is { } error)
             return error;
         _writer.BeginTxn();
         var result = Put(put);
-        _writer.EndTxn();
-        if (body is not null)
-            WritePut(body, put, result);
-        return null;
+        var applied = _writer.EndTxn();
+        WritePut(put, result);
+        return _response.ErrorAfter(applied);
     }
 
     /// <summary>Applies a DeleteRange outside of a transaction.</summary>
-    public EtcdError? ApplyDeleteRange(in DeleteRangeFields delete, ByteWriter? body, int bodyBytesMax)
+    public EtcdError? ApplyDeleteRange(in DeleteRangeFields delete)
     {
         if (RequestValidator.Check(delete) is { } error)
             return error;
@@ -45,9 +46,9 @@ internal sealed class KvApplier
             return EtcdErrors.RequestTooLarge;
         _writer.BeginTxn();
         var deleted = DeleteRange(delete);
-        _writer.EndTxn();
-        var answered = body is null || TryWriteDeleteRange(body, delete, deleted, bodyBytesMax);
-        return answered ? null : EtcdErrors.ResponseTooLarge;
+        var applied = _writer.EndTxn();
+        WriteDeleteRange(delete, deleted);
+        return _response.ErrorAfter(applied);
     }
 
     /// <summary>Checks everything that can refuse a put except limits, using the state before the first write of its transaction.</summary>
@@ -89,17 +90,10 @@ internal sealed class KvApplier
         return result;
     }
 
-    public void WritePut(ByteWriter body, in PutFields put, in PutOutcome result) => TryWritePut(body, put, result, int.MaxValue);
-
-    /// <summary>False if the response would be too large. The put is applied anyway.</summary>
-    public bool TryWritePut(ByteWriter body, in PutFields put, in PutOutcome result, int bodyBytesMax)
+    public void WritePut(in PutFields put, in PutOutcome result)
     {
-        if (!put.PreviousWanted || result.Previous is not { } previous)
-            return true;
-        if (body.WrittenCount > bodyBytesMax - previous.StoredBytes)
-            return false;
-        WriteStored(body, PutPreviousField, previous);
-        return true;
+        if (put.PreviousWanted && result.Previous is { } previous)
+            _response.WritePair(PutPreviousField, previous);
     }
 
     /// <summary>Deletes a range in the current transaction. The list is valid until the next delete.</summary>
@@ -115,20 +109,15 @@ internal sealed class KvApplier
         return deleted;
     }
 
-    /// <summary>False if the response would be too large. The keys are deleted anyway.</summary>
-    public bool TryWriteDeleteRange(ByteWriter body, in DeleteRangeFields delete, IReadOnlyList<DeletedKey> deleted, int bodyBytesMax)
+    public void WriteDeleteRange(in DeleteRangeFields delete, IReadOnlyList<DeletedKey> deleted)
     {
+        if (_response.Next() is not { } body)
+            return;
         body.WriteInt64Field(DeletedField, deleted.Count);
         if (!delete.PreviousWanted)
-            return true;
+            return;
         foreach (var key in deleted)
-        {
-            if (body.WrittenCount > bodyBytesMax - key.Previous.StoredBytes)
-                return false;
-            WriteStored(body, DeletePreviousField, key.Previous);
-        }
-
-        return true;
+            _response.WritePair(DeletePreviousField, key.Previous);
     }
 
     private void Reattach(ReadOnlySpan<byte> key, LeaseId before, LeaseId after)
@@ -146,12 +135,5 @@ internal sealed class KvApplier
         _scratch.Clear();
         _writer.CopyKeyValue(version, _scratch);
         return KeyValueFields.ValueOf(_scratch.WrittenSpan);
-    }
-
-    private void WriteStored(ByteWriter body, int field, in KeyVersion version)
-    {
-        body.WriteTag(field, Wire.WireType.LengthDelimited);
-        body.WriteVarint((ulong)version.StoredBytes);
-        _writer.CopyKeyValue(version, body);
     }
 }

@@ -13,7 +13,7 @@ internal sealed class TxnApplier
     private readonly MvccWriter _writer;
     private readonly KvApplier _keys;
     private readonly LimitApplier _limits;
-    private readonly int _bodyBytesMax;
+    private readonly CommandResponse _response;
     private readonly TxnPath _path = new();
 
     // The deletes found so far in the chosen branches: key and end of each, in one buffer.
@@ -22,14 +22,13 @@ internal sealed class TxnApplier
 
     private int _place;
     private long _bytes;
-    private bool _tooLarge;
 
-    public TxnApplier(MvccWriter writer, KvApplier keys, LimitApplier limits, int bodyBytesMax)
+    public TxnApplier(MvccWriter writer, KvApplier keys, LimitApplier limits, CommandResponse response)
     {
         _writer = writer;
         _keys = keys;
         _limits = limits;
-        _bodyBytesMax = bodyBytesMax;
+        _response = response;
     }
 
     /// <summary>The comparisons and ranges of all applied transactions.</summary>
@@ -40,11 +39,8 @@ internal sealed class TxnApplier
 
     public ReadOnlySpan<bool> LastBranches => _path.Branches;
 
-    /// <summary>
-    /// <paramref name="body"/> is null if no call waits for the response. Ranges are then only checked, because they can refuse the
-    /// transaction, but not read.
-    /// </summary>
-    public EtcdError? Apply(in TxnFields txn, ByteWriter? body)
+    /// <summary>If no call waits for the response, ranges are only checked, because they can refuse the transaction, but not read.</summary>
+    public EtcdError? Apply(in TxnFields txn)
     {
         if (!_path.TryChoose(_writer, txn))
             return EtcdErrors.MalformedRequest;
@@ -61,13 +57,12 @@ internal sealed class TxnApplier
             return exceeded;
 
         _place = 0;
-        _tooLarge = false;
         _writer.BeginTxn();
-        RunBranch(txn, body);
-        _writer.EndTxn();
+        RunBranch(txn);
+        var applied = _writer.EndTxn();
         Reads += _path.Compares + _path.Ranges;
         Compound += _path.Ranges + _path.Writes > 1 ? 1 : 0;
-        return _tooLarge ? EtcdErrors.ResponseTooLarge : null;
+        return _response.ErrorAfter(applied);
     }
 
     private EtcdError? CheckBranch(in TxnFields txn)
@@ -170,64 +165,60 @@ internal sealed class TxnApplier
         return from.SequenceCompareTo(key) <= 0 && (IsUnbounded(end) || key.SequenceCompareTo(end) < 0);
     }
 
-    private void RunBranch(in TxnFields txn, ByteWriter? body)
+    private void RunBranch(in TxnFields txn)
     {
         var succeeded = _path[_place++];
-        if (body is not null)
+        if (_response.Next() is { } body)
             TxnResponseWriter.WriteSucceeded(body, succeeded);
         foreach (var encoded in txn.Branch(succeeded))
         {
             var read = OpFields.TryRead(encoded, out var op);
             Check.That(read, "a checked operation can be read");
-            var answer = _tooLarge ? null : body;
-            var starts = answer is null ? default : TxnResponseWriter.Begin(answer, op.Kind);
-            RunOp(op, answer);
-            if (answer is not null)
-                TxnResponseWriter.End(answer, starts);
+            var starts = _response.Next() is { } before ? TxnResponseWriter.Begin(before, op.Kind) : default;
+            RunOp(op);
+            if (_response.Next() is { } after)
+                TxnResponseWriter.End(after, starts);
         }
     }
 
-    private void RunOp(in OpFields op, ByteWriter? answer)
+    private void RunOp(in OpFields op)
     {
         var read = true;
         switch (op.Kind)
         {
-            case OpKind.Range when answer is not null:
+            case OpKind.Range when _response.Next() is not null:
                 read = RangeFields.TryRead(op.Request, out var range);
-                TxnResponseWriter.WriteHeader(answer, _writer.Current);
-                if (RangeEvaluator.Write(_writer, range, answer, _bodyBytesMax - answer.WrittenCount) is not null)
-                    _tooLarge = true;
+                WriteHeader();
+                _response.WriteRange(range);
                 break;
             case OpKind.Put:
                 read = PutFields.TryRead(op.Request, out var put);
                 var result = _keys.Put(put);
-                if (answer is not null)
-                {
-                    TxnResponseWriter.WriteHeader(answer, _writer.Current);
-                    _tooLarge |= !_keys.TryWritePut(answer, put, result, _bodyBytesMax);
-                }
-
+                WriteHeader();
+                _keys.WritePut(put, result);
                 break;
             case OpKind.DeleteRange:
                 read = DeleteRangeFields.TryRead(op.Request, out var delete);
                 var deleted = _keys.DeleteRange(delete);
-                if (answer is not null)
-                {
-                    TxnResponseWriter.WriteHeader(answer, _writer.Current);
-                    _tooLarge |= !_keys.TryWriteDeleteRange(answer, delete, deleted, _bodyBytesMax);
-                }
-
+                WriteHeader();
+                _keys.WriteDeleteRange(delete, deleted);
                 break;
             case OpKind.Txn:
                 read = TxnFields.TryRead(op.Request, out var nested);
-                if (answer is not null)
-                    TxnResponseWriter.WriteEmptyHeader(answer);
-                RunBranch(nested, answer);
+                if (_response.Next() is { } body)
+                    TxnResponseWriter.WriteEmptyHeader(body);
+                RunBranch(nested);
                 break;
             default:
                 break;
         }
 
         Check.That(read, "a checked operation can be read");
+    }
+
+    private void WriteHeader()
+    {
+        if (_response.Next() is { } body)
+            TxnResponseWriter.WriteHeader(body, _writer.Current);
     }
 }

@@ -13,13 +13,13 @@ internal sealed class CallerServices(GrpcCall call)
     /// <summary>Cancelled when the caller disconnects or its deadline passes.</summary>
     public CancellationToken Caller => call.CancellationToken;
 
-    public Task<TxnResponse> TxnAsync(TxnRequest request) => AskAsync(services => new KV.KVClient(services).TxnAsync(request));
+    public Task<TxnResponse> TxnAsync(TxnRequest request) => ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
 
     public Task<RangeResponse> RangeAsync(RangeRequest request) => AskAsync(services => new KV.KVClient(services).RangeAsync(request));
 
-    public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) => AskAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
+    public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) => ChangeAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
 
-    public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request) => AskAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
+    public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request) => ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
 
     /// <summary>
     /// The answers of one watcher, without the confirmation that it was created. Ends when the watcher is cancelled; the last answer says
@@ -55,6 +55,12 @@ internal sealed class CallerServices(GrpcCall call)
             Caller.ThrowIfCancellationRequested();
             throw Refusal(ended.Status);
         }
+    }
+
+    private Task<TResponse> ChangeAsync<TResponse>(Func<CallInvoker, AsyncUnaryCall<TResponse>> change)
+    {
+        call.MayHaveEffect = true;
+        return AskAsync(change);
     }
 
     private async Task<TResponse> AskAsync<TResponse>(Func<CallInvoker, AsyncUnaryCall<TResponse>> ask)

@@ -75,6 +75,7 @@ public sealed class NodeCalls
         if (command.WrittenCount > _options.RequestBytesMax)
             return Refused(EtcdErrors.RequestTooLarge);
         _options.Audit?.OnProposing(call, id, kind);
+        call?.MayHaveEffect = true;
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
         return Await(call, id, reply);
@@ -94,7 +95,11 @@ public sealed class NodeCalls
     {
         var id = _ids.Next();
         if (call is not null && request is MembershipRequest)
+        {
             _options.Audit?.OnProposing(call, id);
+            call.MayHaveEffect = true;
+        }
+
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, EtcdErrors.TooManyRequests);

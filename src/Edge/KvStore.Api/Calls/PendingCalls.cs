@@ -71,6 +71,9 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>Whether a call waits for the reply. If not, the state machine builds no answer (ApplierOptions.IsAwaitedHere).</summary>
     public bool IsAwaited(RequestId request) => StripeOf(request).Contains(request);
 
+    /// <summary>For <see cref="ApplierOptions.ResponseBytesFree"/>. A call that has ended needs no response.</summary>
+    public long ResponseBytesFree(RequestId request) => StripeOf(request).ResponseBytesFree(request);
+
     public void Fail(RequestId request, EtcdError error) => Complete(request, new Reply { Request = request, Error = error });
 
     /// <summary>
@@ -131,6 +134,13 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         {
             lock (_lock)
                 return _calls.ContainsKey(request);
+        }
+
+        // Under the lock, so that the call cannot end meanwhile.
+        public long ResponseBytesFree(RequestId request)
+        {
+            lock (_lock)
+                return _calls.TryGetValue(request, out var call) ? call.Marked?.CommandAnswerBytesFree ?? long.MaxValue : 0;
         }
 
         public bool TryRemove(RequestId request, [System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out PendingCall call)
@@ -194,6 +204,9 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
     {
         if (Marked is { } call && stages is not null)
             call.Marks = stages.OnReplied(call.Marks, Started, IsCommand);
+        // At once, because the next batch may be applied before the handler runs.
+        if (IsCommand)
+            Marked?.HoldCommandAnswer(reply.Body.Length);
         _source.SetResult(reply);
     }
 

@@ -16,15 +16,22 @@ internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls 
     public async ValueTask<Reply> PromoteAsync(MemberPromoteRequest request, CancellationToken cancellationToken)
     {
         var before = node.Status;
-        var reply = await leader.AskAsync(Method, request, static request => request.ToByteArray(), AnswerAsync, cancellationToken).ConfigureAwait(false);
+        var forwards = 0;
+        var reply = await leader.AskAsync(Method, request, Forward, AnswerAsync, cancellationToken).ConfigureAwait(false);
         var wasLearner = before.Members.Any(member => member.Id.Value == request.ID && member.IsLearner);
-        if (reply.Error != EtcdErrors.MemberNotLearner || !wasLearner || node.Status.Term == before.Term)
+        if (reply.Error != EtcdErrors.MemberNotLearner || !wasLearner || (forwards <= 1 && node.Status.Term == before.Term))
             return reply;
 
-        // The former leader had proposed the promotion, so its successor found a voter.
+        // An earlier attempt promoted the member, but its reply was lost or its leader was replaced (R16).
         var read = await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
         var promoted = new MemberPromoteResponse { Members = { node.Status.Members.Select(static member => member.ToMessage()) } };
         return read.Error is null ? new Reply { Body = promoted.ToByteArray() } : read;
+
+        byte[] Forward(MemberPromoteRequest question)
+        {
+            forwards++;
+            return question.ToByteArray();
+        }
     }
 
     /// <summary>Answers as the leader. On another member the error is "not leader".</summary>

@@ -135,7 +135,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         }
         catch (RpcException refused)
         {
-            await WriteErrorAsync(http, refused.Status.ToStatus()).ConfigureAwait(false);
+            // With an exception, it is not the status of the service: its response could not be converted, usually for lack of memory.
+            var isLost = refused.Status.DebugException is not null && channel.MayHaveEffect;
+            await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus()).ConfigureAwait(false);
             return;
         }
 

@@ -59,7 +59,7 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     {
         var length = context.PayloadLength;
         if (length > receiveBytesMax)
-            throw new GrpcException(GrpcTexts.TooLarge(length, receiveBytesMax));
+            throw new GrpcException(GrpcTexts.TooLarge(length, receiveBytesMax), inner: new InvalidDataException("the answer exceeds ReceiveBytesMax"));
         var rented = ArrayPool<byte>.Shared.Rent(length);
         context.PayloadAsReadOnlySequence().CopyTo(rented);
         var message = _spare ?? new EncodedMessage(ReadOnlyMemory<byte>.Empty);

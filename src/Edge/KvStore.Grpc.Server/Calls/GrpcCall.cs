@@ -44,6 +44,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         _arrived = start.Middleware.Options.Time.GetTimestamp();
     }
 
+    public static GrpcStatus OutcomeUnknown { get; } =
+        new(StatusCode.Unavailable, "kvstore: the request may have been applied, but its response was lost or is too large");
+
     public RpcMethod Method => Entry.Method;
 
     /// <summary>True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.</summary>
@@ -77,6 +80,15 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;
+
+    /// <summary>
+    /// Set this before the request is passed on to change something. From then on, an unexpected failure ends the call with
+    /// <see cref="OutcomeUnknown"/>, because clients take any other code for a refusal.
+    /// </summary>
+    public bool MayHaveEffect { get; set; }
+
+    /// <summary>The largest answer to a command that there is memory for now. Any thread, while the handler waits.</summary>
+    public long CommandAnswerBytesFree => _middleware.Options.Answers.CommandBytesFree / MemoryOf(1);
 
     /// <summary>Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.</summary>
     public CancellationToken CancellationToken => (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
@@ -134,6 +146,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             return new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled);
 
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
+        if (MayHaveEffect)
+            return OutcomeUnknown;
         // The heap is limited, by the container or the process's options. Only this call fails; its client can ask for less data.
         return exception is OutOfMemoryException
             ? new GrpcStatus(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory)
@@ -167,6 +181,13 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// </summary>
     public ValueTask<bool> UntilCommandFitsAsync(TimeSpan limit) =>
         _middleware.Options.Answers.IsUsedUp ? UntilAnswerFitsAsync(AnswerTurns.Bytes, limit) : ValueTask.FromResult(true);
+
+    /// <summary>Counts the answer to a command as soon as it exists, if it is large. Any thread, while the handler waits.</summary>
+    public void HoldCommandAnswer(long bytes)
+    {
+        if (bytes > AnswerTurns.Bytes)
+            OnLargeAnswer(bytes);
+    }
 
     /// <summary>
     /// Returns an action that ends the call in any case, even while the handler waits for the client. Do not run it after the handler has
@@ -276,7 +297,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     private GrpcStatus StatusOf(Status status) => status.DebugException switch
     {
         null => new GrpcStatus((StatusCode)(int)status.StatusCode, status.Detail ?? ""),
-        InvalidProtocolBufferException => new GrpcStatus(StatusCode.Internal, GrpcTexts.UnparsableRequest),
+        InvalidProtocolBufferException when !MayHaveEffect => new GrpcStatus(StatusCode.Internal, GrpcTexts.UnparsableRequest),
         // The package throws this when a handler writes after the end of the call.
         InvalidOperationException when _clock is { Token.IsCancellationRequested: true } => StatusOf(new OperationCanceledException(_clock.Token)),
         var exception => StatusOf(exception),

@@ -72,6 +72,9 @@ public sealed class LocalChannel : IAsyncDisposable
         return channel;
     }
 
+    /// <summary>As <see cref="GrpcCall.MayHaveEffect"/>, for a failure on the caller's side of the channel.</summary>
+    public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
+
     /// <summary>Writes the converted answer to the client. It still counts as the answer of the call.</summary>
     public async ValueTask PassOnAsync(PipeWriter reader, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
         await AnswerTurns.WriteAsync(reader, body, _handler.Exchange.Answer, cancellationToken).ConfigureAwait(false);
@@ -89,6 +92,9 @@ public sealed class LocalChannel : IAsyncDisposable
     private sealed class Handler(GrpcMiddleware middleware, IHeaderDictionary headers, LocalExchange exchange, HttpContext origin, ITlsConnectionFeature? identity)
     {
         private Task _running = Task.CompletedTask;
+        private HttpContext? _context;
+
+        public GrpcCall? Call => _context?.Features.Get<IHttpRequestLifetimeFeature>() as GrpcCall;
 
         public LocalExchange Exchange => exchange;
 
@@ -111,7 +117,8 @@ public sealed class LocalChannel : IAsyncDisposable
             _ = exchange.TakeRequestAsync(request.Content!);
             // The handler must not run before `_running` is set: the code that it calls may dispose the channel.
             var isSet = new TaskCompletionSource();
-            _running = RunAsync(Context(request.RequestUri!.AbsolutePath), response, isSet.Task);
+            _context = Context(request.RequestUri!.AbsolutePath);
+            _running = RunAsync(_context, response, isSet.Task);
             isSet.SetResult();
             await exchange.Begun.WaitAsync(cancellationToken).ConfigureAwait(false);
             foreach (var (name, values) in exchange.Headers)

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
@@ -28,6 +29,10 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             if (call.Method.Path is Paths.Put or Paths.DeleteRange or Paths.Txn)
                 OnRevision(RevisionOf(answer));
             return answer;
+        }
+        catch (GrpcException failure) when (changed.Count > 0 && failure.HidesOutcome())
+        {
+            throw new GrpcException(GrpcCall.OutcomeUnknown, inner: failure);
         }
         finally
         {
@@ -100,7 +105,9 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     private async Task<byte[]> SendAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
         var path = call.Method.Path;
-        return keys.Leave(path, await upstream.CallAsync(path, keys.Enter(path, request), CallerHeaders.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
+        var entered = keys.Enter(path, request);
+        call.MayHaveEffect = path != Paths.Range;
+        return keys.Leave(path, await upstream.CallAsync(path, entered, CallerHeaders.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;

@@ -1,0 +1,119 @@
+using KvStore.Mvcc;
+using KvStore.Primitives;
+using KvStore.Protocol;
+
+namespace KvStore.StateMachine;
+
+/// <summary>
+/// The response to the command that is being applied. It may contain any number of stored pairs, but the command is in the log and
+/// must not fail. So a response that exceeds its limit or the member's memory is dropped, and the command goes on without it.
+/// Writing a response only reads the state, so it can be given up at any point. Apply lane only.
+/// </summary>
+internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
+{
+    private const int InitialBytes = 4096;
+
+    /// <summary>A buffer is reused up to this size. A larger one goes to its reply, because a copy would double the memory.</summary>
+    private const int KeptBytesMax = 1024 * 1024;
+
+    /// <summary>More than the tags, lengths and numbers around the response of one operation.</summary>
+    private const int FrameBytesMax = 64;
+
+    /// <summary>A response of this size needs no free memory: like a small read, it fits into the buffer of its connection.</summary>
+    private const int SmallBytes = 32 * 1024;
+
+    private RequestId _request;
+    private bool _isWanted;
+    private int? _bytesMax;
+
+    // The replies of the current batch, which the member does not count before the commit.
+    private long _batchBytes;
+
+    /// <summary>For responses without stored pairs, which are never dropped.</summary>
+    public ByteWriter Body { get; private set; } = new(InitialBytes);
+
+    public bool IsDropped { get; private set; }
+
+    private int BytesMax =>
+        _bytesMax ??= (int)Math.Min(options.ResponseBytesMax, Math.Max(SmallBytes, options.ResponseBytesFree(_request) - _batchBytes));
+
+    public void Begin(RequestId request)
+    {
+        (_request, _isWanted, _bytesMax, IsDropped) = (request, options.IsAwaitedHere(request), null, false);
+        Body.Clear();
+    }
+
+    /// <summary>The body, with room for a few small fields. Null if no call waits, or if the response was dropped.</summary>
+    public ByteWriter? Next()
+    {
+        if (_isWanted && Body.Capacity - Body.WrittenCount < FrameBytesMax)
+            Reserve(FrameBytesMax);
+        return _isWanted ? Body : null;
+    }
+
+    public void WriteRange(in RangeFields range)
+    {
+        if (!_isWanted)
+            return;
+        try
+        {
+            if (RangeEvaluator.Write(reader, range, Body, BytesMax - Body.WrittenCount) is not null)
+                Drop();
+        }
+        catch (OutOfMemoryException)
+        {
+            Drop();
+        }
+    }
+
+    public void WritePair(int field, in KeyVersion version)
+    {
+        if (!_isWanted)
+            return;
+        if (Body.WrittenCount > BytesMax - version.StoredBytes)
+            Drop();
+        else
+            Reserve(FrameBytesMax + (long)version.StoredBytes);
+        if (!_isWanted)
+            return;
+        Body.WriteTag(field, Wire.WireType.LengthDelimited);
+        Body.WriteVarint((ulong)version.StoredBytes);
+        reader.CopyKeyValue(version, Body);
+    }
+
+    /// <summary>Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).</summary>
+    public EtcdError? ErrorAfter(in TxnResult applied) =>
+        !IsDropped ? null : applied.Changed ? KvStoreErrors.AppliedWithoutResponse : EtcdErrors.ResponseTooLarge;
+
+    public ReadOnlyMemory<byte> Take()
+    {
+        if (Body.WrittenCount == 0)
+            return default;
+        _batchBytes += Body.WrittenCount;
+        if (Body.Capacity <= KeptBytesMax)
+            return Body.ToArray();
+        var large = Body.WrittenMemory;
+        Body = new ByteWriter(InitialBytes);
+        return large;
+    }
+
+    public void OnCommitted() => _batchBytes = 0;
+
+    private void Reserve(long bytes)
+    {
+        try
+        {
+            Body.Reserve(bytes);
+        }
+        catch (OutOfMemoryException)
+        {
+            Drop();
+        }
+    }
+
+    private void Drop()
+    {
+        (_isWanted, IsDropped) = (false, true);
+        Body = new ByteWriter(InitialBytes);
+    }
+}
