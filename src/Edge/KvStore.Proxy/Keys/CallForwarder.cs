@@ -15,7 +15,7 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
 
     private readonly Lock _lock = new();
 
-    /// <summary>The highest revision in an answer of the KV service. A member that answers with a lower one is behind.</summary>
+    /// <summary>The highest revision in an answer about keys or leases. A member that answers with a lower one is behind.</summary>
     private long _revision;
 
     public async Task<byte[]> ForwardAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
@@ -25,8 +25,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             throw EtcdErrors.TooManyRequests.ToException();
         try
         {
-            var answer = await SendAsync(call, request, cancellationToken).ConfigureAwait(false);
-            if (call.Method.Path is Paths.Put or Paths.DeleteRange or Paths.Txn)
+            var answer = await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
+            if (call.Method.Service is "etcdserverpb.KV" or "etcdserverpb.Lease" or "v3lockpb.Lock" or "v3electionpb.Election")
                 OnRevision(RevisionOf(answer));
             return answer;
         }
@@ -57,12 +57,33 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     public async Task StreamAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        var entered = keys.Enter(call.Method.Path, request.Bytes.ToArray());
+        var entered = keys.Enter(call.Method.Path, InOrder(call.Method.Path, request.Bytes.ToArray()));
         using var source = await upstream.OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken).ConfigureAwait(false);
         await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
         await source.Stream.CompleteAsync().ConfigureAwait(false);
         while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))
-            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, source.Stream.Current.ToArray()) }).ConfigureAwait(false);
+        {
+            var answer = source.Stream.Current.ToArray();
+            if (options.OrdersReads && call.Method.Path is Paths.RangeStream or Paths.Observe)
+                OnRevision(call.Method.Path == Paths.Observe ? RevisionOf(answer) : RevisionOfChunk(answer));
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, answer) }).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// If reads must be in order, makes those of streams and transactions linearizable. They are not cached, and a stream shows its
+    /// revision only at its end, too late to repeat it.
+    /// </summary>
+    private byte[] InOrder(string path, byte[] request)
+    {
+        if (!options.OrdersReads || path is not (Paths.RangeStream or Paths.Txn))
+            return request;
+        if (path == Paths.RangeStream)
+            return new RangeRequest(RangeRequest.Parser.ParseFrom(request)) { Serializable = false }.ToByteArray();
+        var txn = TxnRequest.Parser.ParseFrom(request);
+        foreach (var operation in txn.Success.Concat(txn.Failure))
+            operation.RequestRange?.Serializable = false;
+        return txn.ToByteArray();
     }
 
     private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
@@ -111,6 +132,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;
+
+    private static long RevisionOfChunk(byte[] chunk) => RangeStreamResponse.Parser.ParseFrom(chunk).RangeResponse?.Header?.Revision ?? 0;
 
     private void OnRevision(long revision, bool wasRestored = false)
     {

@@ -1,0 +1,79 @@
+using System.Net;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+
+namespace KvStore.Proxy.Tests;
+
+/// <summary>--experimental-serializable-ordering, in front of a member whose serializable reads stay at revision 1.</summary>
+public sealed class ProxyOrderingTests : IAsyncLifetime
+{
+    private static readonly RangeRequest _serializable = new() { Key = Bytes("k"), Serializable = true };
+
+    private WebApplication _member = null!;
+    private RunningProxy _proxy = null!;
+    private long _revision = 1;
+
+    public async ValueTask InitializeAsync()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
+        _member = builder.Build();
+        _member.Run(AnswerAsync);
+        await _member.StartAsync();
+        _proxy = await RunningProxy.GrpcAsync(new Uri(_member.Urls.Single()).Authority, "--experimental-serializable-ordering");
+        (await RevisionAsync(Paths.Range, _serializable)).Should().Be(1);
+        _revision = 2;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _proxy.DisposeAsync();
+        await _member.DisposeAsync();
+    }
+
+    [Theory, InlineData(Paths.Put), InlineData(Paths.LeaseRevoke), InlineData(Paths.Lock), InlineData(Paths.Unlock), InlineData(Paths.Campaign)]
+    [InlineData(Paths.Proclaim), InlineData(Paths.Resign), InlineData(Paths.Leader), InlineData(Paths.Observe), InlineData(Paths.RangeStream)]
+    public async Task SerializableRead_IsNeverOlderThanAnEarlierCall(string path)
+    {
+        (await RevisionAsync(path, new RangeRequest())).Should().Be(2);
+        (await RevisionAsync(Paths.Range, _serializable)).Should().Be(2);
+    }
+
+    [Fact]
+    public async Task SerializableStreamAndTxn_AreNeverOlderThanAnEarlierWrite()
+    {
+        await _proxy.Client.PutAsync("k");
+        (await RevisionAsync(Paths.RangeStream, _serializable)).Should().Be(2);
+        (await RevisionAsync(Paths.Txn, new TxnRequest { Success = { new RequestOp { RequestRange = _serializable } } })).Should().Be(2);
+    }
+
+    private async Task<long> RevisionAsync(string path, IMessage request)
+    {
+        var answer = await _proxy.Client.Channel.UnaryAsync(path, request.ToByteArray(), new Grpc.Client.CallOptions { Timeout = Patience });
+        var response = path == Paths.RangeStream ? RangeStreamResponse.Parser.ParseFrom(answer.Span).RangeResponse : RangeResponse.Parser.ParseFrom(answer.Span);
+        return response.Header.Revision;
+    }
+
+    /// <summary>Answers every method with a header alone.</summary>
+    private async Task AnswerAsync(HttpContext http)
+    {
+        const int prefixBytes = 5;
+        using var body = new MemoryStream();
+        await http.Request.Body.CopyToAsync(body);
+        var (path, request) = (http.Request.Path.Value, body.ToArray()[prefixBytes..]);
+        var isSerializable = path switch
+        {
+            Paths.Range or Paths.RangeStream => RangeRequest.Parser.ParseFrom(request).Serializable,
+            Paths.Txn => TxnRequest.Parser.ParseFrom(request).Success[0].RequestRange.Serializable,
+            _ => false,
+        };
+        var response = new RangeResponse { Header = new ResponseHeader { Revision = isSerializable ? 1 : _revision } };
+        var message = path == Paths.RangeStream ? new RangeStreamResponse { RangeResponse = response }.ToByteArray() : response.ToByteArray();
+        http.Response.ContentType = "application/grpc";
+        await http.Response.Body.WriteAsync((byte[])[0, 0, 0, 0, (byte)message.Length, .. message]);
+        http.Response.AppendTrailer("grpc-status", "0");
+    }
+}
