@@ -199,7 +199,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> TlsMaxVersionFlag = Tls.Text("tls-max-version", "", "Maximum TLS version: TLS1.2 or TLS1.3. Empty: the newest.");
     public required string TlsMaxVersion { get; init; }
 
-    public static readonly ServerFlag<string[]> CorsFlag = Users.List("cors", "*", "Web page origins that may read HTTP answers (CORS). *: all.");
+    public static readonly ServerFlag<string[]> CorsFlag = Users.List("cors", "*", "Origins of the web pages that may send HTTP requests (CORS). *: all.");
     public IReadOnlyList<string> CorsOrigins { get; } = Settings.Get(CorsFlag);
 
     public static readonly ServerFlag<string[]> HostWhitelistFlag = Users.List("host-whitelist", "*", "Host names that HTTP requests without TLS may use. *: all.");

@@ -8,7 +8,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Checks HTTP requests on the client ports, but not gRPC calls: the host name of the request, against DNS rebinding (CVE-2018-5702), and the
-/// origin of the web page that sent it. The rules and defaults are etcd's.
+/// origin of the web page that sent it. The defaults are etcd's, but etcd serves other origins and only leaves out the CORS headers.
 /// </summary>
 /// <param name="hosts">--host-whitelist. "*" or empty: any.</param>
 /// <param name="origins">--cors. "*" or empty: any.</param>
@@ -19,6 +19,8 @@ internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnly
 
     // etcd's text. Clients compare it.
     private const string IgnoredName = "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
+
+    private const string OtherOrigin = "Requests from this origin are not allowed. Add the origin of the web page to --cors.\n";
 
     /// <summary>Answers refused requests and CORS preflight requests, and passes all other requests to <paramref name="next"/>.</summary>
     public Task InvokeAsync(HttpContext http, RequestDelegate next)
@@ -36,7 +38,10 @@ internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnly
             http.Response.Headers.AccessControlAllowHeaders = "accept, content-type, authorization";
         }
 
-        return HttpMethods.IsOptions(http.Request.Method) ? Task.CompletedTask : next(http);
+        if (HttpMethods.IsOptions(http.Request.Method))
+            return Task.CompletedTask;
+        // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would stop neither.
+        return origin.Length == 0 || IsAllowed(origins, origin) ? next(http) : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
     }
 
     private static bool IsAllowed(IReadOnlyCollection<string> list, string name) => list.Count == 0 || list.Contains(Any) || list.Contains(name);
