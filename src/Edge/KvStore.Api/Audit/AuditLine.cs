@@ -9,7 +9,7 @@ using System.Text.Unicode;
 namespace KvStore.Api;
 
 /// <summary>
-/// Builds one line of the audit trail: a JSON object of limited size. Each thread has one builder, so it must finish a line before it
+/// Builds one line of the audit trail: a JSON object whose size is limited by that of the request. Each thread has one builder, so it must finish a line before it
 /// begins the next.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The JSON writer has only managed memory, and lives as long as its thread.")]
@@ -24,6 +24,9 @@ internal sealed class AuditLine
     /// <summary>A list ends with the item that exceeds this size.</summary>
     public const int ListBytesMax = 64 * 1024;
 
+    /// <summary>A thread keeps its builder up to this size.</summary>
+    private const int KeptBytesMax = 4 * ListBytesMax;
+
     [ThreadStatic]
     private static AuditLine? _ofThread;
 
@@ -33,6 +36,7 @@ internal sealed class AuditLine
     private long _listStart;
     private int _items;
     private int _omitted;
+    private bool _isComplete;
 
     // This encoder escapes control characters, but not letters, so that grep finds a key as it is typed.
     private AuditLine() => _json = new Utf8JsonWriter(_bytes, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
@@ -44,8 +48,19 @@ internal sealed class AuditLine
         var line = _ofThread ??= new AuditLine();
         line._bytes.ResetWrittenCount();
         line._json.Reset();
+        line._isComplete = false;
         line._json.WriteStartObject();
         return line.Time("time", options.Time.GetUtcNow()).Text("member", options.Member);
+    }
+
+    /// <summary>
+    /// Lists all comparisons and operations, for a request that had an effect or may have one. Anybody can cause a refusal, so its line
+    /// stays short.
+    /// </summary>
+    public AuditLine CompleteIf(bool hasEffect)
+    {
+        _isComplete = hasEffect;
+        return this;
     }
 
     /// <summary>Always with seven decimals, so that times can be sorted as text.</summary>
@@ -113,9 +128,16 @@ internal sealed class AuditLine
     public void BeginList(string name) => (_list, _listStart, _items, _omitted) = (name, Length, 0, 0);
 
     /// <summary>Begins the next object of the list. False if the list is full; the item then counts in NAME_omitted.</summary>
-    public bool TryBeginItem()
+    public bool TryBeginItem() => TryBeginItem(HasRoom(share: 1));
+
+    /// <summary>As <see cref="TryBeginItem()"/>, for a part of a transaction. Reads leave half of a limited list to the writes.</summary>
+    public bool TryBeginStep(bool isWrite) => TryBeginItem(_isComplete || HasRoom(share: isWrite ? 1 : 2));
+
+    private bool HasRoom(int share) => _items < ListItemsMax / share && Length - _listStart <= ListBytesMax / share;
+
+    private bool TryBeginItem(bool hasRoom)
     {
-        if (_items == ListItemsMax || Length - _listStart > ListBytesMax)
+        if (!hasRoom)
         {
             _omitted++;
             return false;
@@ -143,6 +165,8 @@ internal sealed class AuditLine
     {
         _json.WriteEndObject();
         _json.Flush();
+        if (_bytes.Capacity > KeptBytesMax)
+            _ofThread = null;
         return [.. _bytes.WrittenSpan, (byte)'\n'];
     }
 }

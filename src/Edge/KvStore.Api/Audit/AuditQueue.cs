@@ -88,7 +88,8 @@ public sealed class AuditQueue : IDisposable
     {
         lock (_lock)
         {
-            if (_counts.QueuedBytes + line.Length > _options.QueueBytesMax)
+            // The line of a very large transaction may exceed the queue by itself. It is not dropped while the file keeps up.
+            if (_counts.QueuedBytes + line.Length > _options.QueueBytesMax && _counts.QueuedBytes >= _options.BehindBytes)
             {
                 BeginGap();
                 _counts = _counts with { Dropped = _counts.Dropped + 1 };
@@ -181,7 +182,7 @@ public sealed class AuditQueue : IDisposable
         _unsyncedSince ??= _options.Time.GetTimestamp();
         lock (_lock)
             _counts = _counts with { Written = _counts.Written + _batchLines, QueuedBytes = _counts.QueuedBytes - _batch.WrittenCount };
-        _batch.Clear();
+        _batch.Clear(keptBytesMax: 4 * BatchBytes);
         _batchLines = 0;
     }
 }

@@ -33,7 +33,8 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         var reply = applied.Reply;
         if ((reply.Request.IsNone ? OfLeader(applied) : Take(reply.Request)) is not { } call)
             return;
-        var line = Begin(call).Request(applied).Changes(applied.Changes).NumberUnlessZero("revision", reply.Revision.Value).Number("index", (long)applied.Entry.Index.Value);
+        var line = Begin(call).CompleteIf(reply.Error is null || !applied.Changes.IsEmpty).Request(applied).Changes(applied.Changes)
+            .NumberUnlessZero("revision", reply.Revision.Value).Number("index", (long)applied.Entry.Index.Value);
         queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), reply.Error.ToStatus()));
     }
 
@@ -71,7 +72,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (EtcdCall.Of(call).Audited is not { } audited)
             return;
         EtcdCall.Of(call).Audited = null;
-        queue.Add(End(Begin(audited, call).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK));
+        queue.Add(End(Begin(audited, call, hasEffect: true).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK));
     }
 
     /// <summary>Records a new watcher with its result. Returns an error if the trail refuses the watcher.</summary>
@@ -82,7 +83,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             return null;
         if (!queue.TryAdmit())
             return KvStoreErrors.AuditLogBehind;
-        var line = Begin(Describe(call), call).Range(request.Key.Span, request.RangeEnd.Span).NumberUnlessZero("at_revision", request.StartRevision);
+        var line = Begin(Describe(call), call, hasEffect: refused is null).Range(request.Key.Span, request.RangeEnd.Span).NumberUnlessZero("at_revision", request.StartRevision);
         queue.Add(End(line, refused.ToStatus()));
         return null;
     }
@@ -112,7 +113,7 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (EtcdCall.Of(call).Audited is not { IsApplied: false } audited)
             return;
         var isPending = !audited.Proposal.IsNone && !IsDefinite(status.Code);
-        var line = End(Begin(audited, call).Id("pending", isPending ? audited.Proposal.Value : 0), status);
+        var line = End(Begin(audited, call, hasEffect: isPending).Id("pending", isPending ? audited.Proposal.Value : 0), status);
         lock (_lock)
         {
             if (audited.IsApplied)
@@ -173,10 +174,10 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         };
     }
 
-    private AuditLine Begin(AuditedCall audited, GrpcCall call)
+    private AuditLine Begin(AuditedCall audited, GrpcCall call, bool hasEffect)
     {
         audited.User ??= Identity.UserOf(call);
-        return Begin(audited).Request(AuditedMethods.Of(call.Method).Request, call.Request);
+        return Begin(audited).CompleteIf(hasEffect).Request(AuditedMethods.Of(call.Method).Request, call.Request);
     }
 
     private AuditLine Begin(AuditedCall call) => AuditLine.Begin(options)

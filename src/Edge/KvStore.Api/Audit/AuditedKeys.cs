@@ -56,7 +56,7 @@ internal static class AuditedKeys
                 return;
             foreach (var encoded in txn.Compares)
             {
-                if (listsCompares && CompareFields.TryRead(encoded, out var compare) && line.TryBeginItem())
+                if (listsCompares && CompareFields.TryRead(encoded, out var compare) && line.TryBeginStep(isWrite: false))
                     line.Range(compare.Key, compare.End);
             }
 
@@ -75,7 +75,7 @@ internal static class AuditedKeys
                     continue;
                 if (op.Kind == OpKind.Txn)
                     Visit(op.Request, depth + 1);
-                else if (!listsCompares && line.TryBeginItem())
+                else if (!listsCompares && line.TryBeginStep(isWrite: op.Kind is OpKind.Put or OpKind.DeleteRange))
                     line.Text("op", op.Kind.ToString()).Operation(op.Kind, op.Request);
             }
         }
