@@ -25,7 +25,7 @@ public sealed class AuditSettingsTests : IDisposable
     [InlineData("*maxage*expected 0 to*", "--audit-log-maxage=99999999999")]
     [InlineData("*no effect without --audit-log*", "--audit-policy-file=p")]
     [InlineData("*no effect without --audit-log*", "--audit-log-on-failure=refuse")]
-    [InlineData("*expected the path of a file*", "--audit-log=stdout")]
+    [InlineData("*expected the path of a file*", "--audit-log=stderr")]
     [InlineData("*the same file*", "--audit-log=./member.log")]
     [InlineData("--audit-policy-file: open missing: no such file*", "--audit-log=a", "--audit-policy-file=missing")]
     public void BadFlag_IsRefused(string error, params string[] arguments) => Invoking(() => Read(arguments)).Should().Throw<ConfigurationException>().WithMessage(error);

@@ -12,7 +12,8 @@ internal sealed class AuditLog : IDisposable
     public AuditLog(AuditSettings settings, string member, ILogger logger)
     {
         var options = new AuditOptions { Member = member, Policy = settings.Policy, RefusesCalls = settings.RefusesCalls, Time = TimeProvider.System };
-        _queue = new AuditQueue(options, new AuditFile(settings.File, settings.Rotation, options.Time, logger));
+        _queue = new AuditQueue(
+            options, settings.IsStandardOutput ? AuditOutput.Open(logger) : new AuditFile(settings.File, settings.Rotation, options.Time, logger));
         _logger = logger;
         Trail = new AuditTrail(options, _queue);
     }

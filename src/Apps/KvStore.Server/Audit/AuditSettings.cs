@@ -9,6 +9,8 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
     /// <summary>For megabytes, files and days. It is above any useful value, and keeps sizes and times from overflowing.</summary>
     private const int NumberMax = 1_000_000;
 
+    public bool IsStandardOutput => NamesStandardOutput(File);
+
     /// <summary>Null: the audit trail is off.</summary>
     public static AuditSettings? Read(Settings settings, IReadOnlyList<string> logOutputs)
     {
@@ -33,12 +35,17 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
             return flag is null ? null : throw new ConfigurationException($"--{flag.Name} has no effect without --audit-log; set both or neither") { Setting = flag.Name };
         }
 
-        if (file == "-" || !LogOutput.IsFile(file) || file.Contains('\0', StringComparison.Ordinal))
-            throw settings.Invalid(AuditLogFlag, "expected the path of a file");
+        if (NamesStandardOutput(file) && logOutputs.Any(static output => output != "-" && NamesStandardOutput(output)))
+            throw settings.Invalid(AuditLogFlag, "--log-outputs names standard output too, and the lines would mix; log to stderr");
+        if (!(NamesStandardOutput(file) || LogOutput.IsFile(file)) || file.Contains('\0', StringComparison.Ordinal))
+            throw settings.Invalid(AuditLogFlag, "expected the path of a file, or stdout");
         if (logOutputs.Append(policy).Any(other => other.Length > 0 && Path.GetFullPath(other) == Path.GetFullPath(file)))
             throw settings.Invalid(AuditLogFlag, "--log-outputs or --audit-policy-file names the same file; choose another");
         return new AuditSettings(file, policy.Length == 0 ? AuditPolicy.NoReads : AuditPolicyFile.Read(policy), refusesCalls, rotation);
     }
+
+    /// <summary>As in --log-outputs, as in Kubernetes' --audit-log-path, and as in many images.</summary>
+    private static bool NamesStandardOutput(string file) => file is LogOutput.StandardOutput or "-" or "/dev/stdout";
 
     private static int Number(Settings settings, ServerFlag<long> flag, int least) => settings.Get(flag) is <= NumberMax and var number && number >= least
         ? (int)number

@@ -245,7 +245,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>Null: do not send traces.</summary>
     public required TracingSettings? Tracing { get; init; }
 
-    public static readonly ServerFlag<string> AuditLogFlag = Auditing.Text("audit-log", "", "Write one JSON line to this file for each call that changes something. Empty: off.");
+    public static readonly ServerFlag<string> AuditLogFlag = Auditing.Text("audit-log", "", "Write one JSON line to this file for each call that changes something. stdout: standard output. Empty: off.");
     public static readonly ServerFlag<string> AuditPolicyFileFlag = Auditing.Text("audit-policy-file", "", "YAML file with the prefixes whose reads and watches are recorded too.");
     public static readonly ServerFlag<string> AuditLogOnFailureFlag = Auditing.Text("audit-log-on-failure", "drop", "If the audit log's disk is full or slow: drop (serve calls, and count lost lines) or refuse (refuse audited calls).");
     public static readonly ServerFlag<long> AuditLogMaxSizeFlag = Auditing.Int("audit-log-maxsize", "100", "Rotate the audit log at this size, in megabytes.");

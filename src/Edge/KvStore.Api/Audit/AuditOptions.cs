@@ -38,7 +38,7 @@ public sealed record AuditOptions
 /// <summary>Stores the lines of the audit trail. One thread calls it. Both methods may block, and throw <see cref="IOException"/>.</summary>
 public interface IAuditFile
 {
-    /// <summary>Appends whole lines. If it fails, none of them stays in the file.</summary>
+    /// <summary>Appends whole lines. If it fails, the next call begins with the same lines, and none of them may be stored twice.</summary>
     void Append(ReadOnlySpan<byte> lines);
 
     void Sync();

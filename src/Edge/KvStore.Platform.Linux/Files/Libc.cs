@@ -55,6 +55,13 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "open", SetLastError = true)]
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, int mode);
 
+    [DllImport("libc", EntryPoint = "write", SetLastError = true)]
+    public static extern nint Write(int descriptor, in byte bytes, nint length);
+
+    /// <summary>fcntl(2), for commands without an argument.</summary>
+    [DllImport("libc", EntryPoint = "fcntl")]
+    public static extern int Control(int descriptor, int command);
+
     /// <summary>signal(2). The handler 0 restores the default action; 1 ignores the signal.</summary>
     [DllImport("libc", EntryPoint = "signal")]
     public static extern nint SetSignal(int signal, nint handler);

@@ -1,0 +1,58 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using KvStore.Testing;
+using Serilog.Core;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>--audit-log stdout.</summary>
+public sealed class AuditOutputTests
+{
+    [Fact]
+    public async Task Member_WritesItsTrail_AndNothingElse_ToStandardOutput()
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--audit-log", "stdout");
+        member.Start();
+        await member.UntilReadyAsync();
+        using var http = new HttpClient();
+        using var put = new StringContent("""{"key":"aw=="}""");
+        (await http.PostAsync(new Uri($"http://{member.Endpoint}/v3/kv/put"), put)).EnsureSuccessStatusCode();
+        await member.TerminateAsync();
+
+        var lines = member.Process.Output.TrimEnd('\n').Split('\n').Select(line => JsonNode.Parse(line)!);
+        lines.Select(line => (string?)(line["event"] ?? line["key"])).Should().Equal("start", "k", "stop");
+    }
+
+    [Theory]
+    [InlineData("stdout")]
+    [InlineData("-")]
+    [InlineData("/dev/stdout")]
+    public async Task LogOnTheSameOutput_IsRefused(string name)
+    {
+        var result = await ChildProcess.RunAsync(Checkout.Server, [$"--audit-log={name}", "--log-outputs=stdout", "--data-dir=/dev/null/never"]);
+        result.ExitCode.Should().NotBe(0);
+        result.Errors.Should().Contain("--log-outputs names standard output too");
+    }
+
+    [Fact]
+    public void Output_ThatFailsAtAnyByte_GetsEachLineOnce()
+    {
+        for (var failsAt = 0; failsAt < "one\ntwo\n".Length; failsAt++)
+        {
+            var (written, room) = (new List<byte>(), failsAt);
+            var output = new AuditOutput(WriteOneByte, Logger.None);
+            Invoking(() => output.Append("one\ntwo\n"u8)).Should().Throw<IOException>();
+            room = int.MaxValue;
+            output.Append("one\ntwo\nthree\n"u8);
+            output.Append("four\n"u8);
+            Encoding.UTF8.GetString([.. written]).Should().Be("one\ntwo\nthree\nfour\n");
+
+            int WriteOneByte(ReadOnlySpan<byte> bytes)
+            {
+                written.Add(written.Count < room ? bytes[0] : throw new IOException("No space left on device"));
+                return 1;
+            }
+        }
+    }
+}
