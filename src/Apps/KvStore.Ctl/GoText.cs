@@ -100,15 +100,23 @@ internal static class GoText
 /// <summary>Reads lines as Go does: only a line feed ends a line, because a value may contain a carriage return.</summary>
 internal static class GoLines
 {
+    public static bool TryRead(TextReader input, out string line) => TryRead(input, InputLimit.BytesMin, out line);
+
     /// <param name="input">The input, in GoText form.</param>
+    /// <param name="bytesMax">A longer line ends the program.</param>
     /// <param name="line">The line without the line feed, or the rest of the input.</param>
     /// <returns>False if the input ends without a line feed.</returns>
-    public static bool TryRead(TextReader input, out string line)
+    public static bool TryRead(TextReader input, int bytesMax, out string line)
     {
         var text = new StringBuilder();
         var next = input.Read();
         for (; next is not (-1 or '\n'); next = input.Read())
+        {
+            if (text.Length == bytesMax)
+                throw new CtlException(ExitCode.InvalidInput, FormattableString.Invariant($"a line of standard input is longer than {bytesMax} bytes"));
             text.Append((char)next);
+        }
+
         line = text.ToString();
         return next == '\n';
     }

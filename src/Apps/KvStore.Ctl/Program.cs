@@ -126,6 +126,11 @@ internal static class Program
             errors.Write($"Error: {GoText.Of(unusable.Message)}\n");
             return ExitCode.BadArguments;
         }
+        catch (OutOfMemoryException)
+        {
+            errors.Write("Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit or --stream\n");
+            return ExitCode.Error;
+        }
     }
 
     private static async Task<IReadOnlyList<string>?> MeetClusterAsync(ParseResult line, CtlEnvironment environment, CancellationToken stopping)

@@ -17,13 +17,15 @@ internal sealed class CtlRun
 
     public bool HasTerminal { get; init; }
 
+    public TextReader Input { get; init; } = TextReader.Null;
+
     public string Output => _output.ToString();
 
     public string Errors => _errors.ToString();
 
     public CtlEnvironment Environment => new()
     {
-        Input = TextReader.Null,
+        Input = Input,
         Output = _output,
         Errors = _errors,
         HasTerminal = HasTerminal,

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using KvStore.Grpc;
 
 namespace KvStore.Ctl;
@@ -42,7 +43,11 @@ internal static class CertificateFiles
     {
         try
         {
-            return File.ReadAllText(file);
+            using var reader = new StreamReader(file);
+            var (text, block) = (new StringBuilder(), new char[4096]);
+            while (text.Length <= InputLimit.BytesMin && reader.Read(block) is > 0 and var length)
+                text.Append(block, 0, length);
+            return text.Length <= InputLimit.BytesMin ? text.ToString() : throw Unusable($"read {file}: file too large for certificates or a key");
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
         {

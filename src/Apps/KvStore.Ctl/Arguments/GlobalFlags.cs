@@ -65,12 +65,14 @@ internal static class GlobalFlags
             KeepAliveTime = flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null : time < KeepAliveTimeMin ? KeepAliveTimeMin : time,
             KeepAliveTimeout = flags.GetValue<TimeSpan>("--keepalive-timeout") is var timeout && timeout > TimeSpan.Zero ? timeout : KeepAliveTimeoutDefault,
             ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
-            SendBytesMax = Bytes(flags, "--max-request-bytes", SendBytesDefault),
+            SendBytesMax = SendBytesMax(flags),
             OnTrace = flags.GetValue<bool>("--debug") ? trace : null,
             // etcdctl waits for its timeout whatever the cause, and scripts rely on its text and exit code.
             FailsFast = false,
         };
     }
+
+    public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
 
     /// <summary>A negative time counts as zero, because .NET reads -1 ms as "no limit".</summary>
     public static TimeSpan CommandTimeout(ParseResult flags) => flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;

@@ -19,6 +19,8 @@ internal sealed class Invocation : IDisposable
 
     public TextReader Input => Environment.Input;
 
+    public InputLimit InputLimit => new(GlobalFlags.SendBytesMax(Line));
+
     public TextWriter Output => Environment.Output;
 
     public TextWriter Errors => Environment.Errors;

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -18,20 +19,20 @@ internal static class PutCommand
         Run = RunAsync,
     };
 
-    public static PutRequest Request(List<string> arguments, ParseResult flags, TextReader input)
+    public static PutRequest Request(List<string> arguments, ParseResult flags, Func<ByteString> readInput)
     {
         if (arguments.Count == 0)
             throw new CtlException(ExitCode.BadArguments, WrongCount);
         var ignoreValue = flags.GetValue<bool>("--ignore-value");
         if (ignoreValue && arguments.Count > 1)
             throw new CtlException(ExitCode.BadArguments, "put command needs only 1 argument when 'ignore-value' is set");
-        var value = ignoreValue ? "" : arguments.Count > 1 ? arguments[1] : FromInput(input);
+        var value = ignoreValue ? ByteString.Empty : arguments.Count > 1 ? GoText.ToBytes(arguments[1]) : NotEmpty(readInput());
         if (!GoNumbers.TryParseInt64(flags.GetRequiredValue<string>("--lease"), 16, out var lease, out var error))
             throw new CtlException(ExitCode.BadArguments, $"bad lease ID ({error}), expecting ID in Hex");
         return new PutRequest
         {
             Key = GoText.ToBytes(arguments[0]),
-            Value = GoText.ToBytes(value),
+            Value = value,
             Lease = lease,
             PrevKv = flags.GetValue<bool>("--prev-kv"),
             IgnoreValue = ignoreValue,
@@ -39,9 +40,13 @@ internal static class PutCommand
         };
     }
 
-    private static string FromInput(TextReader input) =>
-        input.ReadToEnd() is { Length: > 0 } value ? value : throw new CtlException(ExitCode.BadArguments, WrongCount);
+    private static ByteString NotEmpty(ByteString input) => input.IsEmpty ? throw new CtlException(ExitCode.BadArguments, WrongCount) : input;
 
-    private static async Task RunAsync(Invocation call) =>
-        call.Printer.Put(await call.Client.Kv.PutAsync(Request(call.Arguments, call.Line, call.Input), call.Stopping).ConfigureAwait(false));
+    private static async Task RunAsync(Invocation call)
+    {
+        // First, because the client may ask for a password, which comes before the value on standard input.
+        var client = call.Client;
+        var request = Request(call.Arguments, call.Line, () => call.InputLimit.ReadValue(call.Input));
+        call.Printer.Put(await client.Kv.PutAsync(request, call.Stopping).ConfigureAwait(false));
+    }
 }

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -17,13 +18,16 @@ internal static class TxnCommand
         if (call.Arguments.Count != 0)
             throw new CtlException(ExitCode.BadArguments, "txn command does not accept argument");
         var request = new TxnRequest();
-        Read(call, "compares:", line => request.Compare.Add(TxnCompare.Parse(line)));
-        Read(call, "success requests (get, put, del):", line => request.Success.Add(Operation(line, call)));
-        Read(call, "failure requests (get, put, del):", line => request.Failure.Add(Operation(line, call)));
+        var operations = new Command("line") { PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, CommandLine.Help };
+        var bytes = 0L;
+        Read(call, "compares:", request.Compare, TxnCompare.Parse, ref bytes);
+        Read(call, "success requests (get, put, del):", request.Success, line => Operation(operations, line, call), ref bytes);
+        Read(call, "failure requests (get, put, del):", request.Failure, line => Operation(operations, line, call), ref bytes);
         call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping).ConfigureAwait(false));
     }
 
-    private static void Read(Invocation call, string prompt, Action<string> take)
+    private static void Read<T>(Invocation call, string prompt, IList<T> parts, Func<string, T> parse, ref long bytes)
+        where T : IMessage
     {
         if (call.Line.GetValue<bool>("--interactive"))
         {
@@ -34,15 +38,17 @@ internal static class TxnCommand
         while (true)
         {
             // As in etcdctl, a last line without a line feed is ignored.
-            if (!GoLines.TryRead(call.Input, out var line))
+            if (!GoLines.TryRead(call.Input, call.InputLimit.BytesMax, out var line))
                 throw new CtlException(ExitCode.InvalidInput, "EOF");
             if (GoText.Trim(line) is not { Length: > 0 } text)
                 return;
-            take(text);
+            call.InputLimit.CheckRoom(bytes);
+            parts.Add(parse(text));
+            bytes += CodedOutputStream.ComputeMessageSize(parts[^1]);
         }
     }
 
-    private static RequestOp Operation(string line, Invocation call)
+    private static RequestOp Operation(Command operations, string line, Invocation call)
     {
         var words = GoWords.Split(line);
         if (words.Count < 2)
@@ -50,7 +56,7 @@ internal static class TxnCommand
         ParseResult parsed;
         try
         {
-            parsed = CommandLine.Parse(new Command("line") { PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, CommandLine.Help }, words);
+            parsed = CommandLine.Parse(operations, words);
         }
         catch (CtlException)
         {
@@ -59,7 +65,7 @@ internal static class TxnCommand
 
         var arguments = parsed.GetRequiredValue(CtlCommand.Words);
         if (parsed.CommandResult.Command == PutCommand.Definition)
-            return new RequestOp { RequestPut = PutCommand.Request(arguments, parsed, TextReader.Null) };
+            return new RequestOp { RequestPut = PutCommand.Request(arguments, parsed, static () => ByteString.Empty) };
         return parsed.CommandResult.Command == GetCommand.Definition
             ? new RequestOp { RequestRange = GetCommand.Request(arguments, parsed) }
             : new RequestOp { RequestDeleteRange = DelCommand.Request(call, arguments, parsed) };

@@ -1,0 +1,45 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Platform;
+
+namespace KvStore.Ctl;
+
+/// <summary>Ends the reading of input that could never be sent. etcdctl reads all of it first, which may take all memory, or for ever.</summary>
+/// <param name="sendBytesMax">--max-request-bytes.</param>
+internal readonly struct InputLimit(int sendBytesMax)
+{
+    /// <summary>Input up to this size is always read, so that a request that is a little too large gets etcdctl's error with its exact size.</summary>
+    public const int BytesMin = 16 << 20;
+
+    /// <summary>A byte in a quoted text takes up to four characters.</summary>
+    private const long CharactersPerByte = 4;
+
+    /// <summary>The maximum length of a value or a line. No member accepts more than <see cref="RequestSizes.RequestBytesMax"/>.</summary>
+    public int BytesMax => (int)Math.Clamp(CharactersPerByte * sendBytesMax, BytesMin, RequestSizes.RequestBytesMax);
+
+    /// <param name="input">In GoText form.</param>
+    public ByteString ReadValue(TextReader input)
+    {
+        using var value = new MemoryStream();
+        var (characters, bytes) = (new char[64 * 1024], new byte[64 * 1024]);
+        while (input.Read(characters) is > 0 and var length)
+        {
+            if (value.Length + length > BytesMax)
+                throw TooLarge(BytesMax);
+            value.Write(bytes, 0, System.Text.Encoding.Latin1.GetBytes(characters, 0, length, bytes, 0));
+        }
+
+        return UnsafeByteOperations.UnsafeWrap(value.GetBuffer().AsMemory(0, (int)value.Length));
+    }
+
+    /// <summary>Call this before more is added to a request that has this size already.</summary>
+    public void CheckRoom(long requestBytes)
+    {
+        if (requestBytes > Math.Min(sendBytesMax, BytesMax))
+            throw TooLarge(requestBytes);
+    }
+
+    private GrpcException TooLarge(long bytes) => new(
+        StatusCode.ResourceExhausted,
+        FormattableString.Invariant($"trying to send message larger than max (more than {bytes} vs. {Math.Min(sendBytesMax, BytesMax)})"));
+}
