@@ -4,8 +4,17 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-public sealed class SnapshotSaveTests
+public sealed class SnapshotSaveTests(OneMember member)
 {
+    [Fact]
+    public async Task Directory_IsSynced_AfterTheFileHasItsName()
+    {
+        using var folder = new TestFolder();
+        using var events = new DirectoryEvents(folder.Path);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", folder.Combine("saved.db"))).Should().Be(0);
+        events.Take().Should().Equal("rename to saved.db", "open .");
+    }
+
     /// <summary>The command has no time limit, and backup scripts go on to the next member when it fails.</summary>
     [Fact]
     public async Task Member_ThatIsDown_FailsTheCommand()

@@ -24,6 +24,36 @@ public sealed class AuditFileTests : IDisposable
         files.Select(File.GetUnixFileMode).Distinct().Should().Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
+    [Fact]
+    public void Sync_CoversTheNameOfANewFile_Once()
+    {
+        var path = _folder.Combine("audit.log");
+        var file = new AuditFile(path, new LogRotation(), new SteppingTime(), Logger.None);
+        using var events = new DirectoryEvents(_folder.Path);
+        for (var files = 0; files < 2; files++)
+        {
+            for (var lines = 0; lines < 2; lines++)
+            {
+                file.Append("a\n"u8);
+                file.Sync();
+                events.Take().Count(seen => seen == "open .").Should().Be(lines == 0 ? 1 : 0);
+            }
+
+            File.Delete(path);
+        }
+    }
+
+    [Fact]
+    public async Task Compression_SyncsTheNewName_BeforeItDeletesTheOldFile()
+    {
+        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 2, Compresses = true }, new SteppingTime(), Logger.None);
+        using var events = new DirectoryEvents(_folder.Path);
+        file.Append("a\n"u8);
+        file.Append("b\n"u8);
+        await file.Tidied;
+        string.Join("; ", events.Take()).Should().Match("*; rename to audit-*.log.gz; open .; delete audit-*.log");
+    }
+
     [Theory]
     [InlineData("", "")]
     [InlineData("old\n", "old\n")]

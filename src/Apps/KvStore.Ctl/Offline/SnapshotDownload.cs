@@ -1,11 +1,12 @@
 using System.Security.Cryptography;
 using KvStore.Client;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
 /// <summary>
 /// Writes a member's snapshot to a file. It writes to FILE.part first, verifies the hash at the end of the snapshot, syncs the file and renames it. So FILE is
-/// always a complete snapshot.
+/// always a complete snapshot. The directory is synced last, so that a saved snapshot survives a loss of power.
 /// </summary>
 internal sealed class SnapshotDownload
 {
@@ -28,6 +29,7 @@ internal sealed class SnapshotDownload
         {
             var version = await progress.WhileAsync(download.WriteAsync(client, part, stopping), download.Shown).ConfigureAwait(false);
             File.Move(part, target, overwrite: true);
+            FileNames.Sync(target);
             return version;
         }
         catch (ArgumentOutOfRangeException tooLarge)

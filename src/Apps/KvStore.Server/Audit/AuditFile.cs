@@ -1,4 +1,5 @@
 using KvStore.Api;
+using KvStore.Platform.Linux;
 using Serilog;
 
 namespace KvStore.Server;
@@ -13,6 +14,7 @@ internal sealed class AuditFile : IAuditFile
     private readonly LogRotation _rotation;
     private readonly OldLogFiles _old;
     private readonly ILogger _logger;
+    private bool _isNameSynced;
     private bool _appendFails;
     private bool _syncFails;
     private bool _rotationFails;
@@ -50,6 +52,8 @@ internal sealed class AuditFile : IAuditFile
             if (new FileInfo(_path) is { Exists: true, Length: > 0 and var bytes } && bytes + lines.Length > _rotation.FileBytesMax)
                 Rotate();
             using var file = Open();
+            // An empty file may be new: after a rotation, or because an operator has moved the old one.
+            _isNameSynced &= file.Length > 0;
             AppendWhole(file, lines);
         }
         catch (Exception failure) when (IsOfFile(failure))
@@ -66,6 +70,9 @@ internal sealed class AuditFile : IAuditFile
         {
             using var file = Open();
             file.Flush(flushToDisk: true);
+            if (!_isNameSynced)
+                FileNames.Sync(_path);
+            _isNameSynced = true;
         }
         catch (Exception failure) when (IsOfFile(failure))
         {

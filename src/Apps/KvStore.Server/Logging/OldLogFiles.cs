@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.IO.Compression;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
@@ -64,14 +65,20 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         File.Delete(path + UnfinishedEnd);
     }
 
-    // Writes to a temporary name first, so that a crash leaves the old file intact.
+    // Writes to a temporary name first, and syncs before it deletes, so that a crash or a loss of power leaves one whole file.
     private static void Compress(string path)
     {
         var unfinished = path + UnfinishedEnd;
         using (var from = File.OpenRead(path))
-        using (var to = new GZipStream(new FileStream(unfinished, LogFile.Private(FileMode.Create, FileAccess.Write)), CompressionLevel.Fastest))
-            from.CopyTo(to);
+        using (var file = new FileStream(unfinished, LogFile.Private(FileMode.Create, FileAccess.Write)))
+        {
+            using (var to = new GZipStream(file, CompressionLevel.Fastest, leaveOpen: true))
+                from.CopyTo(to);
+            file.Flush(flushToDisk: true);
+        }
+
         File.Move(unfinished, path + CompressedEnd, overwrite: true);
+        FileNames.Sync(path);
         File.Delete(path);
     }
 }
