@@ -22,6 +22,83 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{job="kvstore-1"}', value: 1}, {labels: '{job="kvstore-3"}', value: 1}]
 
+  - name: a member without a target is missing, but a removed one or a new address is not
+    interval: 5m
+    input_series:
+      - {series: 'up{job="kvstore-one-gone", instance="a"}', values: 1 stale}
+      - {series: 'up{job="kvstore-one-gone", instance="b"}', values: 1x4}
+      - {series: 'up{job="kvstore-one-gone", instance="c"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-one-gone", instance="b", Remote="1"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-one-gone", instance="b", Remote="2"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-one-gone", instance="b", Remote="3"}', values: 1x4}
+      - {series: 'up{job="kvstore-all-gone", instance="a"}', values: 1 stale}
+      - {series: 'up{job="kvstore-removed", instance="a"}', values: 1 stale}
+      - {series: 'up{job="kvstore-removed", instance="b"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-removed", instance="b", Remote="1"}', values: 1 0x3}
+      - {series: 'etcd_network_known_peers{job="kvstore-removed", instance="b", Remote="2"}', values: 1x4}
+      - {series: 'up{job="kvstore-moved", instance="old"}', values: 1 stale}
+      - {series: 'up{job="kvstore-moved", instance="new"}', values: _ 1x3}
+      - {series: 'up{job="kvstore-added", instance="a"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-added", instance="a", Remote="1"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-added", instance="a", Remote="2"}', values: _ 1x3}
+      - {series: 'up{job="shop", instance="a"}', values: 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="MemberMissing", job="kvstore-one-gone"}', value: 1}
+          - {labels: '{alertname="QuorumAtRisk", job="kvstore-one-gone"}', value: 1}
+          - {labels: '{alertname="MemberMissing", job="kvstore-all-gone"}', value: 1}
+          - {labels: '{alertname="QuorumAtRisk", job="kvstore-all-gone"}', value: 1}
+          - {labels: '{alertname="MemberMissing", job="kvstore-added"}', value: 1}
+
+  - name: metrics that other programs have too fire only for members
+    interval: 1m
+    input_series:
+      - {series: 'grpc_server_handled_total{job="kvstore", instance="a", grpc_code="Unavailable"}', values: 0+60x20}
+      - {series: 'grpc_server_handled_total{job="shop", instance="a", grpc_code="Unavailable"}', values: 0+60x20}
+      - {series: 'process_open_fds{job="kvstore", instance="a"}', values: 900x20}
+      - {series: 'process_max_fds{job="kvstore", instance="a"}', values: 1024x20}
+      - {series: 'process_open_fds{job="shop", instance="a"}', values: 900x20}
+      - {series: 'process_max_fds{job="shop", instance="a"}', values: 1024x20}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="RequestsFail", job="kvstore"}', value: 1}
+          - {labels: '{alertname="FileDescriptorsLow", job="kvstore"}', value: 1}
+
+  - name: a member that closes new connections fires with less than half of its descriptors open
+    interval: 5m
+    input_series:
+      - {series: 'process_open_fds{job="kvstore", instance="a"}', values: 425x3}
+      - {series: 'process_max_fds{job="kvstore", instance="a"}', values: 1024x3}
+      - {series: 'kvstore_client_connections{job="kvstore", instance="a"}', values: 390x3}
+      - {series: 'kvstore_client_connections_max{job="kvstore", instance="a"}', values: 390x3}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="FileDescriptorsLow"}', value: 1}]
+
+  - name: a slow disk of the store fires by long flushes or by rare stalls, but a busy store does not
+    interval: 1m
+    input_series:
+      - {series: 'etcd_snap_db_fsync_duration_seconds_bucket{instance="flushes", le="4.096"}', values: 0x20}
+      - {series: 'etcd_snap_db_fsync_duration_seconds_bucket{instance="flushes", le="8.192"}', values: 0+1x20}
+      - {series: 'etcd_snap_db_fsync_duration_seconds_bucket{instance="flushes", le="+Inf"}', values: 0+1x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="stalls", le="0.001"}', values: 0+9990x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="stalls", le="8.192"}', values: 0+10000x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="stalls", le="+Inf"}', values: 0+10000x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_sum{instance="stalls"}', values: 0+50x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="busy", le="0.001"}', values: 0+90000x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="busy", le="8.192"}', values: 0+90000x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_bucket{instance="busy", le="+Inf"}', values: 0+90000x20}
+      - {series: 'etcd_disk_backend_commit_duration_seconds_sum{instance="busy"}', values: 0+50x20}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="StoreWriteSlow", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{instance="flushes"}', value: 1}, {labels: '{instance="stalls"}', value: 1}]
+
   - name: an alarm fires once until it is disarmed, and links to the published page
     interval: 5m
     external_labels: {kvstore_runbook: "https://git.example.com/OPERATIONS.md"}

@@ -1,8 +1,17 @@
 # docs/OPERATIONS.md says what to do, under the alert's name (runbook_url). The link leads to the page that the package installs,
 # or to the URL in the external label kvstore_runbook (prometheus.yml).
+# Scrape the members of each cluster in a job of their own, whose name contains "kvstore" or "etcd".
 groups:
   - name: kvstore
     rules:
+      # Service discovery can drop the target of a member. It then has no series "up" at all.
+      - record: job:targets:max1d
+        expr: max_over_time(count by (job) (up{job=~".*(kvstore|etcd).*"})[1d:1m])
+      - record: job:members:count
+        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers{job=~".*(kvstore|etcd).*"})) or job:targets:max1d
+      # Without members that are new, and not yet targets.
+      - record: job:scraped_members:count
+        expr: job:members:count < job:targets:max1d or job:targets:max1d
       - alert: MemberDown
         expr: up{job=~".*(kvstore|etcd).*"} == 0
         for: 1m
@@ -10,11 +19,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#memberdown'
+      - alert: MemberMissing
+        expr: job:members:count - (count by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:members:count) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: Prometheus has no target for {{ $value }} of its members."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#membermissing'
       - alert: QuorumAtRisk
         # Only while a member is down: clusters of one or two never survive a failure.
         expr: >-
-          sum by (job) (up{job=~".*(kvstore|etcd).*"}) < (count by (job) (up{job=~".*(kvstore|etcd).*"}) + 3) / 2
-          and min by (job) (up{job=~".*(kvstore|etcd).*"}) == 0
+          (sum by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:scraped_members:count)
+          < (job:scraped_members:count + 3) / 2 < job:scraped_members:count
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -48,11 +64,16 @@ groups:
           summary: "{{ $labels.instance }}: 99th percentile of a log sync is {{ $value }} s."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#logsyncslow'
       - alert: StoreWriteSlow
-        expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 0.25
+        # The store writes to memory. A slow disk shows in its flushes, and then in a few writes that wait long, far fewer than 1 %.
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 0.25
+          or rate(etcd_disk_backend_commit_duration_seconds_sum[5m]) > 0.5
+          and histogram_quantile(1, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 1
+          or histogram_quantile(0.5, rate(etcd_snap_db_fsync_duration_seconds_bucket[1h])) > 5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: 99th percentile of a store write is {{ $value }} s."
+          summary: "{{ $labels.instance }}: writes or flushes of the store are slow."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#storewriteslow'
       - alert: PeersSlow
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
@@ -63,7 +84,7 @@ groups:
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#peersslow'
       - alert: RequestsFail
         expr: >-
-          100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+          100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~".*(kvstore|etcd).*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
           / sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total[5m])) > 5
         for: 10m
         labels: {severity: critical}
@@ -78,11 +99,14 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its quota; at 100 % it refuses writes."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacelow'
       - alert: FileDescriptorsLow
-        expr: 100 * process_open_fds / process_max_fds > 80
+        # A member keeps descriptors for its files, so with a low limit it closes new connections long before 80 % are open.
+        expr: >-
+          100 * kvstore_client_connections / kvstore_client_connections_max > 80
+          or 100 * process_open_fds{job=~".*(kvstore|etcd).*"} / process_max_fds > 80
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} % of its file descriptors open."
+          summary: "{{ $labels.instance }} uses {{ $value }} % of its file descriptors or client connections."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#filedescriptorslow'
       - alert: AlarmRaised
         # Every member reports every alarm.

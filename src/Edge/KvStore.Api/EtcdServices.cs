@@ -68,7 +68,7 @@ public sealed class EtcdServices : IDisposable
         var health = new HealthCounts();
         HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, health, options.Events);
         VersionEndpoint = new VersionEndpoint(node, options);
-        Metrics = new MemberMetrics(node, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
+        Metrics = new MemberMetrics(node, calls, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
     }
 
     public GrpcServiceTable Table { get; }

@@ -40,6 +40,21 @@ public sealed class MemberMetricsTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Proposals_ThatFindAFullLaneOrTimeOut_CountAsFailed()
+    {
+        _host.Member.IsFull = true;
+        await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"));
+        Page().Should().Contain("\netcd_server_proposals_failed_total 1\n");
+
+        var time = new ManualTime();
+        using var calls = new PendingCalls(new ApiOptions { Time = time });
+        var (write, read) = (calls.Begin(new RequestId(1), marked: null, isCommand: true), calls.Begin(new RequestId(2)));
+        time.Advance(TimeSpan.FromMinutes(1));
+        calls.Expire();
+        ((await write).Error, (await read).Error, calls.FailedCommands).Should().Be((Protocol.EtcdErrors.Timeout, Protocol.EtcdErrors.Timeout, 1L));
+    }
+
+    [Fact]
     public async Task Promotion_ThroughThisMember_IsCounted()
     {
         await _host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", new MemberPromoteRequest { ID = 1 });

@@ -59,6 +59,6 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
     [GeneratedRegex(@"\b(etcd|grpc_server|process|kvstore(?!_runbook))_[a-z_]+\b")]
     private static partial Regex Metric();
 
-    [GeneratedRegex("_bucket$")]
+    [GeneratedRegex("_(bucket|sum)$")]
     private static partial Regex Suffix();
 }

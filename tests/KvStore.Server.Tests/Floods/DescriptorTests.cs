@@ -15,7 +15,9 @@ public sealed class DescriptorTests(ITestOutputHelper output)
     public async Task MoreConnectionsThanDescriptors_AreClosedAndSaid_AndTheOthersServed()
     {
         using var folder = new TestFolder();
-        using var member = Limited(folder, soft: 256, hard: Limit);
+        using var http = new HttpClient();
+        var metrics = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        using var member = Limited(folder, soft: 256, hard: Limit).With("--listen-metrics-urls", metrics);
         member.Start();
         await member.UntilReadyAsync();
         var wires = new List<Http2Wire>();
@@ -35,6 +37,9 @@ public sealed class DescriptorTests(ITestOutputHelper output)
             output.WriteLine($"{Limit - refused} of {Limit} connections were let in; {ProcessFigures.Of(member.Process.Id).Descriptors} descriptors in use");
             (Limit - refused).Should().BeInRange(64, Limit - 400);
             await CallAsync(first, 3);
+            // The alert FileDescriptorsLow needs these two, because less than 80 % of the descriptors are open.
+            var page = await http.GetStringAsync(new Uri($"{metrics}/metrics"));
+            page.Should().ContainAll($"\nkvstore_client_connections_max {Limit - refused + 1}\n", $"\nkvstore_client_connections {Limit - refused + 1}\n");
         }
         finally
         {

@@ -63,7 +63,7 @@ internal sealed class KvServer : IAsyncDisposable
         _ending = ending;
         _sockets = new ListenSockets(options.SharesPorts);
         _descriptors = DescriptorBudget.Of(logger);
-        _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger));
+        _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         _apiOptions = new ApiOptions
         {

@@ -7,7 +7,7 @@ using KvStore.PeerTransport;
 namespace KvStore.Server;
 
 /// <summary>Writes the page of /metrics, from the metrics of files, stores, lanes, calls and the process.</summary>
-internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow)
+internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow, ConnectionLimit clients)
 {
     /// <summary>As in etcd, a longer sync is logged.</summary>
     private static readonly TimeSpan SlowSync = TimeSpan.FromSeconds(1);
@@ -108,6 +108,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         text.Only("etcd_server_version", 1, $"server_version=\"{HelpText.ApiVersion}\"");
         text.Only("etcd_server_go_version", 1, PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription));
         text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
+        text.Only("kvstore_client_connections", clients.Open).Only("kvstore_client_connections_max", clients.Max);
         ProcessFacts.WriteTo(text);
         RuntimeMetrics.WriteTo(text);
     }

@@ -155,7 +155,8 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
 
     private void Fail(RequestId request, EtcdError error)
     {
-        Failed++;
+        // A proposal whose call has ended was counted with that call.
+        Failed += request.IsNone || _options.Applier.IsAwaitedHere(request) ? 1 : 0;
         if (!request.IsNone)
             lane.Refused(request, error);
     }

@@ -19,6 +19,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     private readonly ApiOptions _options;
     private readonly ITimer _sweep;
     private readonly List<PendingCall> _expired = [];
+    private long _failedCommands;
     private int _isSweeping;
     private volatile bool _isEnding;
 
@@ -40,6 +41,9 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public StageClock? Stages { get; }
 
     public int Count => _stripes.Sum(stripe => stripe.Count);
+
+    /// <summary>Commands whose call ended without a reply of the node: its lane was full, or the time was over.</summary>
+    public long FailedCommands => Interlocked.Read(ref _failedCommands);
 
     /// <summary>Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.</summary>
     public ValueTask<Reply> Begin(RequestId request) => Begin(request, marked: null, isCommand: false);
@@ -74,7 +78,11 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     /// <summary>For <see cref="ApplierOptions.ResponseBytesFree"/>. A call that has ended needs no response.</summary>
     public long ResponseBytesFree(RequestId request) => StripeOf(request).ResponseBytesFree(request);
 
-    public void Fail(RequestId request, EtcdError error) => Complete(request, new Reply { Request = request, Error = error });
+    public void Fail(RequestId request, EtcdError error)
+    {
+        if (StripeOf(request).TryRemove(request, out var call))
+            Fail(call, error);
+    }
 
     /// <summary>
     /// Ends all prolonged calls, now and in future, because they would delay the stop of the server. Other calls end at their time limit.
@@ -103,9 +111,16 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         foreach (var stripe in _stripes)
             stripe.Remove(static (call, now) => call.Deadline <= now, now, _expired);
         foreach (var call in _expired)
-            call.Complete(new Reply { Request = call.Request, Error = TimeoutError(call.Started) }, Stages);
+            Fail(call, TimeoutError(call.Started));
         _expired.Clear();
         Volatile.Write(ref _isSweeping, 0);
+    }
+
+    private void Fail(PendingCall call, EtcdError error)
+    {
+        if (call.IsCommand)
+            Interlocked.Increment(ref _failedCommands);
+        call.Complete(new Reply { Request = call.Request, Error = error }, Stages);
     }
 
     private Stripe StripeOf(RequestId request) => _stripes[request.Value % Stripes];

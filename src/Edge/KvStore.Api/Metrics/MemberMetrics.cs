@@ -14,6 +14,7 @@ public sealed class MemberMetrics
 
     private readonly BackgroundRead<StrongBox<long>> _fileBytes;
     private readonly IKvNode _node;
+    private readonly PendingCalls _calls;
     private readonly GrpcServiceTable _table;
     private readonly ICallerTokens _tokens;
     private readonly HealthCounts _health;
@@ -21,10 +22,11 @@ public sealed class MemberMetrics
     private readonly LimitMetrics _limits;
     private readonly Func<long> _renewals;
 
-    internal MemberMetrics(IKvNode node, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, LimitMetrics limits, Func<long> renewals)
+    internal MemberMetrics(IKvNode node, PendingCalls calls, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, LimitMetrics limits, Func<long> renewals)
     {
         _fileBytes = new(_ => new(node.Sizes.TotalBytes), SizeTimeMax) { Last = new(0) };
         _node = node;
+        _calls = calls;
         _table = table;
         _tokens = tokens;
         _health = health;
@@ -83,7 +85,7 @@ public sealed class MemberMetrics
         text.Only("etcd_server_proposals_committed_total", status.CommitIndex.Value);
         text.Only("etcd_server_proposals_applied_total", status.AppliedIndex.Value);
         text.Only("etcd_server_proposals_pending", status.Counters.ProposalsHeld);
-        text.Only("etcd_server_proposals_failed_total", status.Counters.ProposalsFailed);
+        text.Only("etcd_server_proposals_failed_total", status.Counters.ProposalsFailed + _calls.FailedCommands);
         text.Only("etcd_server_read_indexes_failed_total", status.Counters.ReadsFailed);
         text.Only("etcd_server_slow_read_indexes_total", status.Counters.ReadsTimedOut);
         text.Only("etcd_server_heartbeat_send_failures_total", status.Counters.HeartbeatsLate);
