@@ -150,7 +150,9 @@ close_volumes() { kubectl delete pods -l app.kubernetes.io/name=kvstore-restore;
 
 # The old data is moved only when every volume has the new data. After a failure before that, the old cluster starts again.
 restore() {
-  local n now cluster
+  # The time in microseconds is higher than any revision that clients saw, also after earlier restores.
+  local n now cluster revision=${REVISION:-$(date +%s)000000}
+  [[ "$revision" =~ ^[1-9][0-9]*$ ]] || die "REVISION is a number above 0, not '$revision'"
   [ -f "$1" ] && [ -r "$1" ] || die "cannot read the file '$1'"
   for ((n = 0; n < size; n++)); do
     kubectl get "persistentvolumeclaim/data-kvstore-$n" >/dev/null || die "delete the pod kvstore-$n, so that it gets a new volume"
@@ -162,8 +164,10 @@ restore() {
   for ((n = 0; n < size; n++)); do
     open_volume $n
     kubectl exec -i "kvstore-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
+      status=\$(kvctl snapshot status restore.db -w simple); status=\${status#*, }; bump=\$(($revision - \${status%%,*}))
+      [ \$bump -gt 0 ] || { echo 'the revision of the file is ahead of the clock; correct the clock, or set REVISION' >&2; exit 1; }
       kvctl snapshot restore restore.db --data-dir restored --name kvstore-$n --initial-advertise-peer-urls $(url $n) \
-        --initial-cluster ${cluster#,} --initial-cluster-token restored-$now --bump-revision 1000000000 --mark-compacted" <"$1"
+        --initial-cluster ${cluster#,} --initial-cluster-token restored-$now --bump-revision \$bump --mark-compacted" <"$1"
   done
   trap 'say "the restore is incomplete, and the members are stopped; run it again"' EXIT
   for ((n = 0; n < size; n++)); do

@@ -56,18 +56,32 @@ internal sealed partial class LocalMachine : IDisposable
         return result.Output;
     }
 
-    public async Task<ProcessResult> AttemptAsync(string commands)
+    public Task<ProcessResult> AttemptAsync(string commands) => RunAsync("-euo", "pipefail", "-c", ". ./settings.sh\n" + commands);
+
+    /// <summary>Runs commands in a shell without options, with this machine's folder for that of a member.</summary>
+    public Task<ProcessResult> PasteAsync(string commands) => RunAsync("-c", ". ./settings.sh\n" + Adapt(commands));
+
+    /// <summary>Stops the member for the time of a procedure.</summary>
+    public async Task WhileStoppedAsync(Func<Task> procedure)
     {
-        using var child = ChildProcess.Start("bash", ["-euo", "pipefail", "-c", ". ./settings.sh\n" + commands], _environment, _folder.Path);
-        child.Input.Close();
-        await child.WaitForExitAsync(Limit);
-        return new ProcessResult(child.ExitCode, child.Output, child.Errors);
+        await _member!.TerminateAsync();
+        await procedure();
+        _member.Start();
+        await _member.UntilReadyAsync();
     }
 
     public void Dispose()
     {
         _member?.Dispose();
         _folder.Dispose();
+    }
+
+    private async Task<ProcessResult> RunAsync(params string[] arguments)
+    {
+        using var child = ChildProcess.Start("bash", arguments, _environment, _folder.Path);
+        child.Input.Close();
+        await child.WaitForExitAsync(Limit);
+        return new ProcessResult(child.ExitCode, child.Output, child.Errors);
     }
 
     private string Adapt(string text)

@@ -150,6 +150,9 @@ internal sealed class KvServer : IAsyncDisposable
         _tracing = Tracing.Start(_options.Tracing);
         if (OsFileSystem.PrepareDataDirectory(_options.DataDirectory))
             _logger.Warn("other users could access the data directory; changed its permissions to 0700", ("data-dir", _options.DataDirectory));
+        // A restore moves the data directory into place. A loss of power must not bring back the old one.
+        if (!_options.UnsafeNoSync)
+            FileNames.Sync(Path.TrimEndingDirectorySeparator(_options.DataDirectory));
         SelfSignedCertificates.Prepare(_options, _logger, TimeProvider.System);
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();

@@ -14,7 +14,7 @@ public sealed class DisasterTests(Releases releases)
         await room.ShellAsync("kvctl put greeting hello");
         await room.RunBlockAsync("backup");
         await room.ShellAsync("head -c 5000 backups/*.db > damaged.db");
-        await room.FailBlockAsync("restore", "BACKUP=damaged.db");
+        await room.FailBlockAsync("restore", "set +eu +o pipefail; BACKUP=damaged.db");
         await room.ShellAsync("kvctl endpoint health; kvctl --endpoints $(client_url 1) put later too");
 
         await room.ShellAsync($"for n in 2 3; do {LoseData}; done");
@@ -31,7 +31,10 @@ public sealed class DisasterTests(Releases releases)
         await room.AddServersAsync(4);
         await room.ShellAsync("set_members 1 2 4; prepare 4; configure 4 \"ETCD_INITIAL_CLUSTER=$(initial_cluster)\"");
         await room.RunBlockAsync("restore");
-        (await room.ShellAsync("kvctl get greeting; kvctl get later; revision")).Should().Be("greeting\nhello\n1000000002\n");
+        (await room.ShellAsync("kvctl get greeting; kvctl get later")).Should().Be("greeting\nhello\n");
+        var seen = (await room.ShellAsync("kvctl put later again > /dev/null; revision")).Trim();
+        await room.RunBlockAsync("restore");
+        await room.ShellAsync($"[ $(revision) -gt {seen} ]");
         await room.RunBlockAsync("health");
     }
 }

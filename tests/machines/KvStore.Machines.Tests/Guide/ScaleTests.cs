@@ -11,6 +11,8 @@ public sealed class ScaleTests(Releases releases)
         await room.AddServersAsync(2, 3, 4, 5);
         await room.ShellAsync("set_flags ETCD_MAX_TXN_OPS=500");
         await room.RunBlockAsync("add-members", "NEW='2 3'");
+        (await room.FailAsync("set +e; set_flags ETCD_MAX_TXN_OPS=5oo")).Should().Contain("member1 gets its old settings back");
+        await room.ShellAsync("kvctl endpoint health; for n in $MEMBERS; do on $n '! grep 5oo /etc/kvstore/kvstore.env'; done");
         await room.RunBlockAsync("add-members", "NEW='4 5'");
         (await room.VotersAsync()).Should().Be("member1 member2 member3 member4 member5");
         (await room[5].ShellAsync("cat /etc/kvstore/kvstore.env")).Should().Contain("ETCD_MAX_TXN_OPS=500");

@@ -6,7 +6,7 @@ namespace KvStore.Node;
 
 /// <summary>The result of `snapshot status` for a file, computed like in etcd.</summary>
 /// <param name="Hash">The CRC-32C of all bucket names and records, in order.</param>
-/// <param name="Revision">The revision of the last stored change.</param>
+/// <param name="Revision">The revision of the last stored change, or of the compaction if that is higher.</param>
 /// <param name="TotalKeys">The number of records in all buckets.</param>
 /// <param name="TotalBytes">The size in bytes of all pages that are or were in use.</param>
 /// <param name="Version">The storage version. Empty if the file has none, such as a file from etcd 3.5.</param>
@@ -16,6 +16,7 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
     {
         var hash = 0u;
         var revision = Revision.Zero;
+        var compacted = Revision.Zero;
         var keys = 0L;
         var version = "";
         foreach (var bucket in source.Buckets)
@@ -28,10 +29,13 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
                     revision = RevisionOf(cursor);
                 else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.StorageVersionKey))
                     version = Encoding.UTF8.GetString(cursor.Value);
+                else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.ScheduledKey))
+                    compacted = EtcdFile.TryReadRevision(cursor.Value, out var scheduled, out _) ? scheduled.Main : Revision.Zero;
             }
         }
 
-        return new SnapshotStatus(hash, revision, keys, source.TotalBytes, version);
+        // After a restore with --bump-revision, no key has the store's revision until the next write.
+        return new SnapshotStatus(hash, compacted > revision ? compacted : revision, keys, source.TotalBytes, version);
     }
 
     private static Revision RevisionOf(BoltCursor cursor) => EtcdFile.TryReadRevision(cursor.Key, out var revision, out _)
