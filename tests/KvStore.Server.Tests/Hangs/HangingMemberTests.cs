@@ -80,6 +80,8 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
         using var over = new CancellationTokenSource();
         var running = Task.WhenAll(clients.Select(client => client.RunAsync(over.Token)));
 
+        // The worst moment: the leases are at their oldest, and the renewals go to a leader that has just begun to hang.
+        await Task.Delay(MemberClient.RenewInterval * 0.9);
         var begun = BeginAsync(victim, part, cluster.Members.First(member => member != victim));
         await Task.Delay(hang);
         if (part != Part.Process)

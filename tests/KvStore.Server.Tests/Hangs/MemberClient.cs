@@ -15,7 +15,7 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     private const int LeaseSeconds = 3;
 
     /// <summary>etcd's clients renew after a third of the time to live.</summary>
-    private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(LeaseSeconds / 3.0);
+    public static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(LeaseSeconds / 3.0);
 
     private static readonly TimeSpan CallInterval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
