@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 
@@ -36,6 +37,7 @@ public sealed class OddAnswerTests : IAsyncLifetime
     [Theory]
     [InlineData("/no/Status", StatusCode.Internal, "server closed the stream without sending trailers")]
     [InlineData("/no/End", StatusCode.Internal, "unexpected EOF")]
+    [InlineData("/a/Reset", StatusCode.ResourceExhausted, "stream terminated by RST_STREAM with error code: ENHANCE_YOUR_CALM")]
     [InlineData("/too/Long", StatusCode.ResourceExhausted, "grpc: received message larger than max (3 vs. 2)")]
     [InlineData("/a/Page", StatusCode.Unavailable, "unexpected HTTP status code received from server: 503; transport: received unexpected content-type \"text/html\"")]
     public async Task Call_AnsweredOddly_SaysSoAsEtcdsClient(string path, StatusCode code, string text)
@@ -62,6 +64,9 @@ public sealed class OddAnswerTests : IAsyncLifetime
                 break;
             case "/no/End":
                 await http.Response.Body.WriteAsync(new byte[] { 0, 0, 0, 0, 2, 7 });
+                break;
+            case "/a/Reset":
+                http.Features.Get<IHttpResetFeature>()!.Reset(0xb);
                 break;
             case "/too/Long":
                 await http.Response.Body.WriteAsync(new byte[] { 0, 0, 0, 0, 3, 7, 7, 7 });

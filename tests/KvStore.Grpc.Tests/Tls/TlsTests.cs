@@ -212,6 +212,19 @@ public sealed class TlsTests : IDisposable
         NextRejection().Should().NotBe("EOF");
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(6)]
+    public async Task Client_ThatLeavesDuringTheHandshake_IsRejectedWithEof(int sentBytes)
+    {
+        await using var host = await StartAsync(Mutual());
+        using var socket = new TcpClient();
+        await socket.ConnectAsync(IPAddress.Loopback, host.Port);
+        await socket.GetStream().WriteAsync(new byte[] { 22, 3, 1, 0, 200, 1 }.AsMemory(0, sentBytes));
+        socket.Client.Shutdown(SocketShutdown.Send);
+        NextRejection().Should().Be("EOF");
+    }
+
     [Fact]
     public async Task Nothing_Said_IsClosedWhenTheHandshakeTimeIsOver()
     {

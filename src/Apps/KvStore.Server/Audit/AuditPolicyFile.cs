@@ -55,7 +55,7 @@ internal sealed class AuditPolicyFile(string path)
         {
             return ConfigFileText.Read(path, "--audit-policy-file");
         }
-        catch (ConfigurationException unreadable) when (!unreadable.Message.StartsWith('-'))
+        catch (ConfigurationException unreadable) when (!unreadable.NamesFileFlag)
         {
             throw new ConfigurationException($"--audit-policy-file: {unreadable.Message}");
         }

@@ -36,7 +36,7 @@ internal static class ConfigFileText
         using var file = File.OpenRead(path);
         var bytes = new byte[BytesMax + 1];
         var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes");
+        return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes") { NamesFileFlag = true };
     }
 
     /// <summary>Without a byte-order mark, zero bytes show the encoding, because the first character is ASCII.</summary>

@@ -64,11 +64,11 @@ internal sealed class Settings
         {
             return read();
         }
-        catch (ConfigurationException problem) when (ConfigFilePath is not null && !problem.Message.StartsWith("--" + ConfigFileFlag.Name, StringComparison.Ordinal))
+        catch (ConfigurationException problem) when (ConfigFilePath is not null && !problem.NamesFileFlag)
         {
             var lines = _values.Where(value => value.Key == problem.Setting || Names(problem.Message, value.Key)).Select(static value => value.Value.Line).Order().ToArray();
             var place = lines.Length == 0 ? "" : $"line {string.Join(" and ", lines)}: ";
-            throw new ConfigurationException($"--{ConfigFileFlag.Name}: {ConfigFilePath}: {place}{problem.Message}", problem.ExitCode);
+            throw new ConfigurationException($"--{ConfigFileFlag.Name}: {ConfigFilePath}: {place}{problem.Message}", problem.ExitCode) { NamesFileFlag = true };
         }
     }
 
@@ -224,6 +224,9 @@ internal sealed class ConfigurationException(string message, int exitCode = 1) :
 
     /// <summary>The name of the invalid setting, if the message does not contain it. Messages of etcd are not changed.</summary>
     public string? Setting { get; init; }
+
+    /// <summary>True if the message already begins with the flag of the file that has the problem.</summary>
+    public bool NamesFileFlag { get; init; }
 }
 
 /// <summary>

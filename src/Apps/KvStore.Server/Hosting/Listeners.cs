@@ -61,7 +61,7 @@ internal static class Listeners
         {
             await application.StartAsync().ConfigureAwait(false);
         }
-        catch (IOException exception) when (exception.InnerException is AddressInUseException || exception.Message.Contains("address already in use", StringComparison.Ordinal))
+        catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
             throw new StartException($"--{flag}: {exception.Message.TrimEnd('.')}", exception);
         }

@@ -54,9 +54,9 @@ internal static class TransportErrors
         _ => failure.Message,
     };
 
-    // A GOAWAY ends the whole connection, not only this call. The server may be restarting, so another endpoint may work.
-    private static bool IsConnectionLoss(Exception cause) => cause.Message.Contains("GOAWAY", StringComparison.Ordinal)
-        || cause.Message.Contains("connection", StringComparison.OrdinalIgnoreCase);
+    // A GOAWAY ends the whole connection, not only this call. The server may be restarting, so another endpoint may work. .NET has the same
+    // type and codes for GOAWAY and RST_STREAM, so only the text tells them apart (ADR 0001).
+    private static bool IsConnectionLoss(Exception cause) => cause.Message.Contains("connection", StringComparison.OrdinalIgnoreCase);
 
     private static string Describe(string reason, string endpoint, bool neverSent) => neverSent
         ? $"connection error: desc = \"transport: Error while dialing: dial tcp {endpoint}: {reason}\""

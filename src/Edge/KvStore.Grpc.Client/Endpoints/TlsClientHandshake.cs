@@ -77,12 +77,12 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     {
         if (lacksCertificate)
             return new DialException(ConnectionCause.ClientCertificate, "tls: the server requires a client certificate", failure);
-        // .NET reports an alert only as a text of the system's TLS library.
-        var reason = TransportErrors.Reason(failure);
-        if (reason.Split(" alert ") is [_, var alert] && (alert.Contains("certificate", StringComparison.Ordinal) || alert == "unknown ca"))
+        if (OpenSslErrors.CertificateAlert(failure) is { } alert)
             return new DialException(ConnectionCause.ClientCertificate, $"tls: the server refused the client certificate: {alert}", failure);
-        var text = isFinished ? "the server closed the connection after the handshake; it may have refused the client certificate" : $"handshake failed: {reason}";
-        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure) { IsFromTlsServer = isFinished || reason.Contains(" alert ", StringComparison.Ordinal) };
+        var text = isFinished
+            ? "the server closed the connection after the handshake; it may have refused the client certificate"
+            : $"handshake failed: {TransportErrors.Reason(failure)}";
+        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure) { IsFromTlsServer = isFinished || OpenSslErrors.IsAlert(failure) };
     }
 
     private SslClientAuthenticationOptions Parameters(TlsMaterial material, Version http, Func<X509Certificate?, X509Chain?, bool> isAccepted) => new()

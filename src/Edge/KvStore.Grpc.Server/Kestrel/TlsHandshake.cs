@@ -84,7 +84,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             or System.Security.Cryptography.CryptographicException or InvalidDataException or UnauthorizedAccessException)
         {
             attempt.MayHaveAlert = failure is AuthenticationException && attempt.Refusal is null;
-            return attempt.Refusal ?? Describe(failure);
+            return attempt.Refusal ?? Describe(failure, connection);
         }
     }
 
@@ -128,13 +128,25 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         ? CertificateCheck.Verify(leaf, chain, material, CertificateRole.Client)
         : "tls: client didn't provide a certificate";
 
-    private static string Describe(Exception failure)
+    /// <summary>"EOF" is Go's text if the other side has only disconnected, as port scans and health checks do.</summary>
+    private static string Describe(Exception failure, ConnectionContext connection) =>
+        failure is IOException && HasEnded(connection.Transport.Input)
+            ? "EOF"
+            : failure.GetBaseException().Message;
+
+    private static bool HasEnded(PipeReader input)
     {
-        var deepest = failure;
-        while (deepest.InnerException is { } inner)
-            deepest = inner;
-        // The other side disconnected without sending anything, as port scans and health checks do. etcd logs this at debug level.
-        return failure is IOException && deepest.Message.Contains("EOF", StringComparison.Ordinal) ? "EOF" : deepest.Message;
+        try
+        {
+            if (!input.TryRead(out var rest))
+                return false;
+            input.AdvanceTo(rest.Buffer.Start);
+            return rest.IsCompleted;
+        }
+        catch (Exception lost) when (lost is IOException or System.Net.Sockets.SocketException or OperationCanceledException)
+        {
+            return false;
+        }
     }
 
     private static async ValueTask CompleteQuietlyAsync(PipeWriter output)

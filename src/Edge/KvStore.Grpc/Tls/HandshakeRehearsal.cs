@@ -37,16 +37,14 @@ internal static class HandshakeRehearsal
         }
         catch (Exception refused) when (refused is AuthenticationException or IOException or CryptographicException or OperationCanceledException)
         {
-            throw new InvalidDataException($"tls: OpenSSL refuses this certificate or its key: {Explain(Innermost(refused).Message)}", refused);
+            throw new InvalidDataException($"tls: OpenSSL refuses this certificate or its key: {Explain(refused.GetBaseException())}", refused);
         }
     }
 
     // OpenSSL's message is only "ee key too small" or "ca md too weak".
-    private static string Explain(string reason) => reason.Contains(" too ", StringComparison.Ordinal)
-        ? reason.TrimEnd('.') + "; make a new certificate with a key of at least 2048 bits (RSA) and a SHA-256 signature"
-        : reason;
-
-    private static Exception Innermost(Exception exception) => exception.InnerException is { } inner ? Innermost(inner) : exception;
+    private static string Explain(Exception cause) => OpenSslErrors.IsTooWeak(cause)
+        ? cause.Message.TrimEnd('.') + "; make a new certificate with a key of at least 2048 bits (RSA) and a SHA-256 signature"
+        : cause.Message;
 
     private sealed record Ends(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }
