@@ -23,7 +23,8 @@ internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) 
 
     public bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => false;
 
-    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) => new RowScan(keyRows);
+    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
+        new RowScan(fromInclusive is [(byte)'k'] ? keyRows : []);
 
     public void Flush()
     {

@@ -33,9 +33,9 @@ internal sealed class MvccFigures(TextWriter output)
         var before = HeldBytes();
         foreach (var batch in new[] { 1, 64 })
             Say($"update random keys, batches of {batch}", () => Write(store, keys, Puts, batch, new Prng(2), sequential: false));
+        Memory("further version", before, 2 * Puts);
         using (store.OpenView())
             Say("the same with a view open from the start, batches of 1", () => Write(store, keys, Puts, 1, new Prng(3), sequential: false));
-        Memory("further version", before, 3 * Puts);
         Reads(store, keys);
         Sweep(store);
         Start(disk);
