@@ -99,6 +99,22 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{instance="flushes"}', value: 1}, {labels: '{instance="stalls"}', value: 1}]
 
+  - name: a stall fires while it lasts, for its part alone
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_stalled_seconds{job="kvstore", instance="a", part="log"}', values: 2 90 0}
+      - {series: 'kvstore_stalled_seconds{job="kvstore", instance="a", part="apply"}', values: 0 0 0}
+    alert_rule_test:
+      - {alertname: MemberStalled, eval_time: 0m, exp_alerts: []}
+      - alertname: MemberStalled
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore, instance: a, part: log}
+            exp_annotations:
+              summary: "a: the part log has made no progress for 1m 30s."
+              runbook_url: file:///usr/share/doc/kvstore/OPERATIONS.md#memberstalled
+      - {alertname: MemberStalled, eval_time: 10m, exp_alerts: []}
+
   - name: an alarm fires once until it is disarmed, and links to the published page
     interval: 5m
     external_labels: {kvstore_runbook: "https://git.example.com/OPERATIONS.md"}

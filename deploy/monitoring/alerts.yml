@@ -43,6 +43,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#noleader'
+      - alert: MemberStalled
+        expr: kvstore_stalled_seconds > 5
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the part {{ $labels.part }} has made no progress for {{ $value | humanizeDuration }}."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#memberstalled'
       - alert: LeaderChangesOften
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         labels: {severity: warning}

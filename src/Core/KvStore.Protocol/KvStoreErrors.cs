@@ -3,6 +3,9 @@ namespace KvStore.Protocol;
 /// <summary>Errors that etcd does not have.</summary>
 public static class KvStoreErrors
 {
+    /// <summary>Begins the error in a member's status that says why it completes no write.</summary>
+    public const string StalledPrefix = "kvstore: stalled: ";
+
     public static readonly EtcdError OnlyVotersAreReplaced =
         new(GrpcCode.FailedPrecondition, "kvstore: only a voting member can be replaced: remove this learner and add another");
 

@@ -38,6 +38,7 @@ public sealed class EtcdServices : IDisposable
         var leases = new LeaderLeases(nodeCalls, leader);
         var measures = new ServiceMeasures();
         _leaders = new LeaderMonitor(node, options);
+        var obstacles = new WriteObstacles(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
         PeerCalls = new PeerCalls(leader, leases, new CorruptionCheck(node, nodeCalls, peers, options), promotion, progress);
@@ -49,7 +50,7 @@ public sealed class EtcdServices : IDisposable
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
         var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
-        var maintenance = new MaintenanceService(node, nodeCalls, quota, headers, measures, options);
+        var maintenance = new MaintenanceService(node, nodeCalls, quota, obstacles, headers, measures, options);
         var auth = new AuthService(node, nodeCalls, _passwords, headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Watch.Descriptor, () => [watch.Bind()]);
@@ -61,12 +62,13 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () => [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, peers, headers))]);
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
         Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
-        Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(new HealthService(Table.HasService))]);
+        var serving = new HealthService(Table.HasService, node, _leaders, obstacles, options);
+        Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(serving)]);
         _top = new TopService(node, nodeCalls, _recorder, headers, options);
         Table.MapGrpcService(Protocol.Tops.Top.Descriptor, () => [Protocol.Tops.Top.BindService(_top)]);
         PrefixMetrics = new PrefixMetrics(node, options.Top);
         var health = new HealthCounts();
-        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, health, options.Events);
+        HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, obstacles, health, options.Events);
         VersionEndpoint = new VersionEndpoint(node, options);
         Metrics = new MemberMetrics(node, calls, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
     }

@@ -19,7 +19,7 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
             return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))
             return EtcdErrors.InvalidClientApiVersion.ToStatus();
-        return WantsLeader(call) && !leaders.HasLeaderSoon ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
+        return WantsLeader(call) && (!leaders.HasLeaderSoon || leaders.Hangs) ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
     }
 
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";

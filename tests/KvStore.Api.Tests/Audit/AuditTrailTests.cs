@@ -146,6 +146,8 @@ public sealed class AuditTrailTests
         (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") })).Should().Be(refusal.ToString());
         (await CallAsync(host, "root", "Watch/Watch", new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("k/9") } })).Should().EndWith(refusal.Text);
         (await host.CallAsync<RangeResponse>("root", "KV/Range", new RangeRequest { Key = Key("b") })).Count.Should().Be(0);
+        (await host.CallAsync<StatusResponse>("root", "Maintenance/Status", new StatusRequest())).Errors
+            .Should().Equal("kvstore: stalled: the audit log cannot be written");
 
         audit.IsFull = false;
         await MemoryTrail.UntilAsync(() => !audit.Queue.Counts.IsBehind);

@@ -30,6 +30,12 @@ public static class NodeMinimums
         ["fault: cut both ways"] = 60,
         ["fault: process paused"] = 100,
         ["fault: membership change"] = 50,
+        ["fault: log hangs"] = 5,
+        ["fault: store hangs"] = 5,
+        ["fault: apply hangs"] = 5,
+        ["fault: consensus hangs"] = 5,
+        ["fault: process hangs"] = 2,
+        ["fault: all members are slow"] = 3,
         // what answers them
         ["BecameLeader"] = 130,
         ["SteppedDownWithoutQuorum"] = 30,
@@ -52,6 +58,9 @@ public static class NodeMinimums
         ["a put was as large as it may be"] = 75,
         ["a serializable read was judged"] = 1_800,
         ["a lease was kept alive"] = 800,
+        ["a steady write succeeded"] = 600,
+        ["a steady renewal succeeded"] = 600,
+        ["an abandoned lease ended during a hang"] = 3,
         ["a watcher began in the past"] = 600,
         ["a watcher was overtaken by compaction"] = 130,
     };

@@ -43,6 +43,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
     private readonly QuorumLog _quorum;
+    private readonly StallLog _stalls;
     private AuditLog? _audit;
     private KvNode? _node;
     private PeerNetwork? _network;
@@ -81,6 +82,7 @@ internal sealed class KvServer : IAsyncDisposable
         };
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
+        _stalls = new StallLog(logger);
         _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member));
     }
 
@@ -296,6 +298,7 @@ internal sealed class KvServer : IAsyncDisposable
         _calls.Expire();
         _node!.Tick(now);
         _quorum.OnTick(now, _node.Status);
+        _stalls.OnTick(now, _node.Stall);
         if (_wasToldRemoved || _node.Status is { IsRemoved: true } or { Quarantine: not null })
             _noMember.TrySetResult();
     }

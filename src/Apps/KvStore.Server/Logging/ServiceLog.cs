@@ -32,6 +32,9 @@ internal static class ServiceLog
             case HealthCause.Alarm:
                 logger.Warn("serving /health false due to an alarm", ("alarm", failure.Detail));
                 break;
+            case HealthCause.Stall:
+                logger.Warn("serving /health false; the member is stalled", ("cause", failure.Detail));
+                break;
             case HealthCause.NoLeader:
                 logger.Warn("serving /health false; no leader");
                 break;

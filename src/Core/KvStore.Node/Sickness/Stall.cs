@@ -8,6 +8,17 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     /// <summary>True if a lane of this member stands still, so that its clients would be better served by another member.</summary>
     public bool IsHang => Kind is not (StallKind.Backlog or StallKind.Commit);
 
+    /// <summary>The name of the kind in metrics and in the log.</summary>
+    public string Part => Kind switch
+    {
+        StallKind.Consensus => "consensus",
+        StallKind.Log => "log",
+        StallKind.Apply => "apply",
+        StallKind.Watch => "watch",
+        StallKind.Backlog => "backlog",
+        _ => "commit",
+    };
+
     /// <summary>For operators, in health checks and in the status.</summary>
     public string Text => string.Create(CultureInfo.InvariantCulture, $"{Cause} for {(long)Duration.TotalSeconds}s");
 

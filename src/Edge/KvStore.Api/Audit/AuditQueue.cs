@@ -50,6 +50,9 @@ public sealed class AuditQueue : IDisposable
         }
     }
 
+    /// <summary>True while <see cref="TryAdmit"/> refuses all calls but logins.</summary>
+    internal bool RefusesCalls => _options.RefusesCalls && Counts.IsBehind;
+
     private bool IsBehind =>
         _fails || _counts.QueuedBytes >= _options.BehindBytes || (_busySince is { } since && _options.Time.GetElapsedTime(since) > _options.StallTime);
 

@@ -23,6 +23,8 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
     /// <summary>Set once, before the first call.</summary>
     internal CallerIdentity Identity { get; set; } = null!;
 
+    internal bool RefusesCalls => queue.RefusesCalls;
+
     /// <summary>The options of a middleware whose calls this trail records.</summary>
     public GrpcMiddlewareOptions Observe(GrpcMiddlewareOptions middleware) =>
         middleware with { AdmitRequest = AdmitRequest, OnFinished = middleware.OnFinished + OnFinished };

@@ -11,23 +11,28 @@ public sealed class HealthEndpoint
     // etcd sends this type for its JSON, too.
     private const string PlainText = "text/plain; charset=utf-8";
 
+    /// <summary>The only check that etcd does not have. While it passes it is not listed, so that the list is etcd's.</summary>
+    private const string Progress = "progress";
+
     /// <summary>The checks of /livez.</summary>
-    public static IReadOnlyList<string> LivenessChecks { get; } = ["serializable_read"];
+    public static IReadOnlyList<string> LivenessChecks { get; } = [Progress, "serializable_read"];
 
     /// <summary>The checks of /readyz.</summary>
-    public static IReadOnlyList<string> ReadinessChecks { get; } = ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+    public static IReadOnlyList<string> ReadinessChecks { get; } = [Progress, "data_corruption", "serializable_read", "linearizable_read", "non_learner"];
 
     private readonly IKvNode _node;
     private readonly NodeCalls _calls;
     private readonly LeaderMonitor _leaders;
+    private readonly WriteObstacles _obstacles;
     private readonly HealthCounts _counts;
     private readonly StoreProbe _store;
     private readonly ServiceEvents _events;
 
-    internal HealthEndpoint(IKvNode node, NodeCalls calls, LeaderMonitor leaders, HealthCounts counts, ServiceEvents events)
+    internal HealthEndpoint(IKvNode node, NodeCalls calls, LeaderMonitor leaders, WriteObstacles obstacles, HealthCounts counts, ServiceEvents events)
     {
         _events = events;
         _leaders = leaders;
+        _obstacles = obstacles;
         _counts = counts;
         _node = node;
         _calls = calls;
@@ -62,8 +67,10 @@ public sealed class HealthEndpoint
         var isHealthy = true;
         foreach (var name in chosen)
         {
-            var failure = await CheckAsync(name).ConfigureAwait(false);
+            var failure = isReadiness ? await CheckAsync(name).ConfigureAwait(false) : await CheckLivenessAsync(name).ConfigureAwait(false);
             _counts.OnCheck(isReadiness ? "readyz" : "livez", name, failure is null);
+            if (name == Progress && failure is null && only is null)
+                continue;
             isHealthy &= failure is null;
             lines += failure is null ? $"[+]{name} ok\n" : $"[-]{name} failed: {failure}\n";
         }
@@ -73,8 +80,19 @@ public sealed class HealthEndpoint
             : new HttpAnswer(503, PlainText, lines + "\n");
     }
 
+    /// <summary>A restart does not help against a disk that hangs: the process would not come back.</summary>
+    private async ValueTask<string?> CheckLivenessAsync(string name)
+    {
+        if (name == Progress)
+            return _node.Stall is { Kind: StallKind.Consensus } stall ? stall.Text : null;
+        return await CheckAsync(name).ConfigureAwait(false) is var failure and not StoreProbe.NoAnswer ? failure : null;
+    }
+
     private async ValueTask<string?> CheckAsync(string name) => name switch
     {
+        Progress => _obstacles.Current,
+        // This read would wait for the stalled lane until its time limit.
+        "linearizable_read" when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall => stall.Text,
         "data_corruption" => _node.Applied.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null,
         "non_learner" => _node.Status.IsLearner ? "not supported for learner" : null,
         "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
@@ -96,6 +114,8 @@ public sealed class HealthEndpoint
     /// <summary>A probe waits for an election. It fails as soon as a new probe would, not only at the time limit of its read.</summary>
     private async ValueTask<HealthFailure?> CheckClusterAsync()
     {
+        if (_obstacles.Current is { } obstacle)
+            return new HealthFailure(HealthCause.Stall, obstacle);
         var reply = await AskLeaderAsync().ConfigureAwait(false);
         // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep changing.
         if (reply?.Error == EtcdErrors.LeaderChanged)

@@ -2,7 +2,7 @@ namespace KvStore.Api;
 
 /// <summary>Why /health fails.</summary>
 /// <param name="Cause">The check that failed.</param>
-/// <param name="Detail">The name of the alarm, or the error of the read. Empty if there is no leader.</param>
+/// <param name="Detail">The name of the alarm, the cause of the stall, or the error of the read. Empty if there is no leader.</param>
 public sealed record HealthFailure(HealthCause Cause, string Detail)
 {
     internal static HealthFailure NoLeader { get; } = new(HealthCause.NoLeader, "");
@@ -12,6 +12,7 @@ public sealed record HealthFailure(HealthCause Cause, string Detail)
     {
         HealthCause.Alarm => "ALARM " + Detail,
         HealthCause.NoLeader => "RAFT NO LEADER",
+        HealthCause.Stall => "STALLED: " + Detail,
         _ => "RANGE ERROR:" + Detail,
     };
 }
@@ -20,6 +21,7 @@ public sealed record HealthFailure(HealthCause Cause, string Detail)
 public enum HealthCause
 {
     Alarm,
+    Stall,
     NoLeader,
     Read,
 }

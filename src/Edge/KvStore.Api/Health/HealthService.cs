@@ -1,27 +1,47 @@
 using Grpc.Core;
+using KvStore.Node;
 using KvStore.Protocol.Health;
+using KvStore.StateMachine;
 using static KvStore.Protocol.Health.Health;
+using static KvStore.Protocol.Health.HealthCheckResponse.Types;
 
 namespace KvStore.Api;
 
-/// <summary>grpc.health.v1: reports that the process answers. For the health of the cluster, use /health and /readyz.</summary>
+/// <summary>grpc.health.v1: reports whether this member can complete writes, so that clients that balance by it choose another one.</summary>
 /// <param name="hasService">Whether a service of that name exists; the empty name stands for the whole server.</param>
-internal sealed class HealthService(Func<string, bool> hasService) : HealthBase
+/// <param name="node">Knows the alarms.</param>
+/// <param name="leaders">Knows whether there is a leader.</param>
+/// <param name="obstacles">Knows the other causes.</param>
+/// <param name="options">The clock.</param>
+internal sealed class HealthService(Func<string, bool> hasService, IKvNode node, LeaderMonitor leaders, WriteObstacles obstacles, ApiOptions options)
+    : HealthBase
 {
-    public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context) => IsKnown(request.Service)
-        ? Task.FromResult(Serving())
-        : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
+    public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context) =>
+        StatusOf(request.Service) is var status and not ServingStatus.ServiceUnknown
+            ? Task.FromResult(new HealthCheckResponse { Status = status })
+            : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
 
+    /// <summary>Sends the status, and each change within an election timeout.</summary>
     public override async Task Watch(HealthCheckRequest request, IServerStreamWriter<HealthCheckResponse> responses, ServerCallContext context)
     {
-        var response = IsKnown(request.Service)
-            ? Serving()
-            : new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.ServiceUnknown };
-        await responses.WriteAsync(response).ConfigureAwait(false);
-        await Task.Delay(Timeout.InfiniteTimeSpan, context.CancellationToken).ConfigureAwait(false);
+        using var timer = new PeriodicTimer(options.ElectionTimeout, options.Time);
+        ServingStatus? sent = null;
+        do
+        {
+            var status = StatusOf(request.Service);
+            if (status != sent)
+                await responses.WriteAsync(new HealthCheckResponse { Status = status }).ConfigureAwait(false);
+            sent = status;
+        }
+        while (await timer.WaitForNextTickAsync(context.CancellationToken).ConfigureAwait(false));
     }
 
-    private bool IsKnown(string service) => service.Length == 0 || hasService(service);
-
-    private static HealthCheckResponse Serving() => new() { Status = HealthCheckResponse.Types.ServingStatus.Serving };
+    private ServingStatus StatusOf(string service)
+    {
+        if (service.Length > 0 && !hasService(service))
+            return ServingStatus.ServiceUnknown;
+        // NOSPACE does not count: deletions and compactions must reach the members, to end it.
+        var isCorrupt = node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt);
+        return leaders.HasLeaderSoon && !isCorrupt && obstacles.Current is null ? ServingStatus.Serving : ServingStatus.NotServing;
+    }
 }

@@ -6,6 +6,7 @@ namespace KvStore.Api;
 /// <summary>
 /// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next leader is overdue. An
 /// open stream ends after three election timeouts without a leader, as in etcd's stream interceptor. All streams share one timer.
+/// A member that hangs is as useless to such a client as one without a leader, so it does the same.
 /// </summary>
 /// <remarks>
 /// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time. This member notices
@@ -40,6 +41,9 @@ public sealed class LeaderMonitor : IDisposable
             return status.HasLeader || (status.LeaderLostAt is { } lost && _node.Now - lost < _overdue);
         }
     }
+
+    /// <summary>True if a lane has stood still for as long as an election may take.</summary>
+    public bool Hangs => _node.Stall is { IsHang: true } stall && stall.Duration >= _overdue;
 
     /// <summary>Cancelled when the current leader counts as lost. Later streams get a new token.</summary>
     public CancellationToken LeaderLost
@@ -81,9 +85,8 @@ public sealed class LeaderMonitor : IDisposable
 
     private void Look()
     {
-        if (_node.Status.HasLeader)
-            _misses = 0;
-        else if (++_misses >= MissesMax)
+        _misses = _node.Status.HasLeader ? 0 : _misses + 1;
+        if (_misses >= MissesMax || Hangs)
             Interlocked.Exchange(ref _lost, new CancellationTokenSource()).Cancel();
     }
 }

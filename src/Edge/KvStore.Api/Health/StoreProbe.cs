@@ -12,6 +12,8 @@ namespace KvStore.Api;
 /// </summary>
 internal sealed class StoreProbe
 {
+    public const string NoAnswer = "the store does not answer";
+
     /// <summary>Neighbouring keys often share a block, which is read from the file as a whole. Skipping some keys reaches another block.</summary>
     private const int KeysPassedMax = 100;
 
@@ -26,7 +28,7 @@ internal sealed class StoreProbe
 
     /// <summary>Why the store cannot be read; null when it can.</summary>
     public async ValueTask<string?> ReadAsync() =>
-        await _probe.RefreshAsync(CancellationToken.None).ConfigureAwait(false) ? _probe.Last!.Failure : "the store does not answer";
+        await _probe.RefreshAsync(CancellationToken.None).ConfigureAwait(false) ? _probe.Last!.Failure : NoAnswer;
 
     private static Outcome Read(IKvNode node, byte[] from)
     {

@@ -11,7 +11,8 @@ using static KvStore.Protocol.Etcd.Maintenance;
 namespace KvStore.Api;
 
 /// <summary>The Maintenance service. Most calls concern only the member that receives them.</summary>
-internal sealed class MaintenanceService(IKvNode node, NodeCalls calls, QuotaGuard quota, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class MaintenanceService(
+    IKvNode node, NodeCalls calls, QuotaGuard quota, WriteObstacles obstacles, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
     : MaintenanceBase
 {
     private readonly SnapshotStream _snapshots = new(node, calls, measures, options);
@@ -40,6 +41,8 @@ internal sealed class MaintenanceService(IKvNode node, NodeCalls calls, QuotaGua
         };
         if (!status.HasLeader)
             response.Errors.Add(EtcdErrors.NoLeader.Text);
+        if (obstacles.Current is { } obstacle)
+            response.Errors.Add(KvStoreErrors.StalledPrefix + obstacle);
         // The format of Go's AlarmMember: a member ID of 0 is left out, and the text ends with a space.
         response.Errors.Add(node.Applied.Alarms.Select(alarm => $"{(alarm.Member.Value == 0 ? "" : $"memberID:{alarm.Member.Value} ")}alarm:{AlarmNames.Of(alarm.Kind)} "));
         return response;

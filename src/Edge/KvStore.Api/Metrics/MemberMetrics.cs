@@ -90,6 +90,10 @@ public sealed class MemberMetrics
         text.Only("etcd_server_slow_read_indexes_total", status.Counters.ReadsTimedOut);
         text.Only("etcd_server_heartbeat_send_failures_total", status.Counters.HeartbeatsLate);
         text.Only("etcd_server_learner_promote_successes", Handled("/etcdserverpb.Cluster/MemberPromote"));
+        var stall = _node.Stall;
+        text.Family("kvstore_stalled_seconds");
+        foreach (var part in Enum.GetValues<StallKind>().Select(kind => stall?.Kind == kind ? stall.Value : new Stall(kind, TimeSpan.Zero)))
+            text.Sample("kvstore_stalled_seconds", $"part=\"{part.Part}\"", part.Duration.TotalSeconds);
         text.Family("etcd_debugging_server_alarms");
         foreach (var alarm in _node.Applied.Alarms)
             text.Sample("etcd_debugging_server_alarms", $"alarm_type=\"{AlarmNames.Of(alarm.Kind)}\",server_id=\"{alarm.Member}\"", 1);

@@ -161,6 +161,7 @@ public static class MetricTable
         new("kvstore_audit_behind", Gauge, "Is 1 while the audit log cannot be written or is too slow, otherwise 0."),
         new("kvstore_client_connections", Gauge, "Open connections of clients."),
         new("kvstore_client_connections_max", Gauge, "Connections of clients that the limit of open files leaves room for. Further ones are closed."),
+        new("kvstore_stalled_seconds", Gauge, "How long a part of the member has had work without progress; 0 below an election timeout."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];

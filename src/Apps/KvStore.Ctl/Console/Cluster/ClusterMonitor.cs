@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using Google.Protobuf.Collections;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -60,7 +61,9 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     /// </summary>
     private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
     {
-        var errors = members.SelectMany(static state => (state.Status?.Errors ?? []).Select(error => $"{state.Member.ID} {error}")).ToHashSet();
+        var errors = members.SelectMany(static state => (state.Status?.Errors ?? [])
+            .Where(static error => !error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
+            .Select(error => $"{state.Member.ID} {error}")).ToHashSet();
         if (errors.SetEquals(_errorsOfAlarms) || !members.Any(static state => state.Status is { Leader: not 0 }))
             return null;
         try

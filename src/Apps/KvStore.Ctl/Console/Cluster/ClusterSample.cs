@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -48,6 +49,8 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
         {
             ["version"] = status.Version,
             ["hasLeader"] = status.Leader != 0,
+            ["stall"] = status.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
+                ?[KvStoreErrors.StalledPrefix.Length..],
             ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
             ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
             ["behind"] = Behind(status),

@@ -21,7 +21,7 @@ export const clusterView = ({ signal }) => {
         const rates = samples.map((sample, index) => revisionRate(samples[index - 1], sample));
         /** @param {'size' | 'behind'} figure */
         const byMember = figure => cluster.members.map(({ id }) => ({ label: memberName(cluster, id), values: samples.map(sample => sample.members[id]?.[figure]) }));
-        refresh(now, ...alarms(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
+        refresh(now, ...alarms(cluster), ...stalls(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
         writes.draw({ times, series: [{ label: 'cluster', values: rates }] });
         sizes.draw({ times, series: byMember('size') });
         lag.draw({ times, series: byMember('behind') });
@@ -42,6 +42,10 @@ function revisionRate(before, sample) {
 /** @param {Cluster} cluster */
 const alarms = cluster => cluster.alarms.map(({ alarm, member }) =>
     notice('bad', `The ${alarm} alarm is raised for `, name(memberName(cluster, member)), '. ', h('a', { href: href('maintenance') }, 'Go to maintenance')));
+
+/** @param {Cluster} cluster */
+const stalls = cluster => cluster.members.flatMap(({ id, status }) =>
+    status?.stall ? [notice('bad', name(memberName(cluster, id)), ` is stalled: ${status.stall}.`)] : []);
 
 /** @param {Cluster} cluster @param {number | undefined} rate */
 function tiles(cluster, rate) {
@@ -71,6 +75,7 @@ const members = cluster => table('Members', cluster.members, [
 /** @param {Cluster} cluster @param {Member} member */
 function role(cluster, member) {
     if (!member.status) return member.isDenied ? badge('plain', 'Unknown') : badge('bad', 'Unreachable');
+    if (member.status.stall) return badge('bad', 'Stalled');
     if (!member.status.hasLeader) return badge('warn', 'No leader');
     return member.id === cluster.leader ? badge('info', 'Leader') : badge('good', member.isLearner ? 'Learner' : 'Follower');
 }

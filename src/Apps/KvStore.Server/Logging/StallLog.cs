@@ -1,0 +1,34 @@
+using KvStore.Node;
+using KvStore.Primitives;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Logs a stall while it lasts, and its end. The line <c>slow fdatasync</c> comes only afterwards. Only the thread of the ticks.</summary>
+internal sealed class StallLog(ILogger logger)
+{
+    /// <summary>Keeps the line on the last screen of the log, and a disk that stalls at each sync from filling it.</summary>
+    private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
+
+    private Stall? _logged;
+    private (StallKind Kind, Instant Until) _quiet;
+
+    public void OnTick(Instant now, Stall? current)
+    {
+        if (current is not { } stall)
+        {
+            if (_logged is { } last)
+                logger.Info("the member makes progress again", ("part", last.Part), ("stalled-for", last.Duration));
+            _logged = null;
+        }
+        else if (stall.Kind != _quiet.Kind || now >= _quiet.Until)
+        {
+            logger.Warn("the member is stalled", ("part", stall.Part), ("cause", stall.Cause), ("stalled-for", stall.Duration));
+            (_logged, _quiet) = (stall, (stall.Kind, now + RepeatAfter));
+        }
+        else if (_logged is not null)
+        {
+            _logged = stall;
+        }
+    }
+}
