@@ -36,37 +36,31 @@ public sealed class RestoreTests : IDisposable
         }
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task EveryRestore_OfAnOldOrANewBackup_RaisesTheRevision(bool onKubernetes)
+    [Fact]
+    public async Task EveryRestore_OfAnOldOrANewBackup_RaisesTheRevision_AndItsDirectoryIsSynced()
     {
         await _machine.StartAsync();
         await _machine.ShellAsync("kvctl snapshot save old.db");
+        using var events = new DirectoryEvents(_machine.PathOf(""));
         var seen = 0L;
-        foreach (var backup in new[] { "old.db", "new.db", "old.db" })
+        foreach (var (restore, backup) in new[] { (Guide, "old.db"), (Kubernetes, "new.db"), (Guide, "old.db") })
         {
+            // The new backup has no write after the raised revision.
+            if (backup == "new.db")
+                await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>
             {
                 // Both name the old data by the second, and take longer than that on real machines.
                 await _machine.ShellAsync("while [ -e data-before-$(date -u +%Y%m%dT%H%M%SZ) ]; do sleep 0.05; done");
-                var result = await _machine.PasteAsync($"BACKUP={backup}\n{(onKubernetes ? Kubernetes : Guide)}");
+                var result = await _machine.PasteAsync($"BACKUP={backup}\n{restore}");
                 result.ExitCode.Should().Be(0, result.ToString());
+                events.Take();
             });
-            // The new backup has no write after the raised revision.
-            var revision = long.Parse(await _machine.ShellAsync("kvctl snapshot save new.db >&2; revision"), CultureInfo.InvariantCulture);
+            events.Take().Should().Contain("open .", "a starting member syncs the name of its data directory");
+            var revision = long.Parse(await _machine.ShellAsync("revision"), CultureInfo.InvariantCulture);
             revision.Should().BeGreaterThan(seen, backup);
             seen = revision;
         }
-    }
-
-    [Fact]
-    public async Task Start_SyncsTheNameOfTheDataDirectory_WhichARestoreHasMoved()
-    {
-        await _machine.StartAsync();
-        using var events = new DirectoryEvents(_machine.PathOf(""));
-        await _machine.WhileStoppedAsync(() => Task.FromResult(events.Take()));
-        events.Take().Should().Contain("open .");
     }
 
     public void Dispose() => _machine.Dispose();
