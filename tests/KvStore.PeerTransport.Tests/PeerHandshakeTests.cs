@@ -69,6 +69,6 @@ public sealed class PeerHandshakeTests
         var headers = new Dictionary<string, string?> { ["kv-version"] = version, ["kv-cluster"] = cluster, ["kv-from"] = from, ["kv-to"] = to };
         var us = new PeerTransportOptions { Cluster = new ClusterId(0xC1), Self = new MemberId(2) };
         var read = PeerHandshake.Read(name => headers.GetValueOrDefault(name));
-        (read is null ? "the peer handshake is missing or invalid" : read.Check(us, _ => false).Message).Should().Be(expected);
+        (read is null ? "the peer handshake is missing or invalid" : read.Check(us).Message).Should().Be(expected);
     }
 }

@@ -39,6 +39,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         Applier MakeApplier(OpenStore store) => new(store.Mvcc, store.Store, options.Applier, platform.Trace);
         var restored = MemberRestore.Open(platform, options, plan, MakeApplier);
         var self = restored.Identity.Member;
+        Opened = OpenedData.Of(restored, plan);
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;
@@ -66,7 +67,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             restored.Catalog,
             restored.Store,
             backgroundTo,
-            new SnapshotSender(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
+            new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
             new SnapshotReceiver(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(platform.Replies),
             new StoreCopies(options, restored.Catalog, platform.Replies));
@@ -92,6 +93,9 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _backgroundLane.Attach(_background);
         consensusLane.Begin();
     }
+
+    /// <summary>What the start found in the data directory.</summary>
+    public OpenedData Opened { get; }
 
     public NodeStatus Status => _status.Status;
 

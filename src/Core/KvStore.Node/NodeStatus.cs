@@ -33,6 +33,9 @@ public sealed record NodeStatus
     /// <summary>The removed members. Their ids are never used again (C2).</summary>
     public IReadOnlyCollection<MemberId> RemovedMembers { get; init; } = [];
 
+    /// <summary>The ID of the history, if the applied log has one. Not every log has: ask <see cref="Acquaintances.History"/>.</summary>
+    public ulong History { get; init; }
+
     /// <summary>The version that all members support, as set by the leader. Empty until then.</summary>
     public string ClusterVersion { get; init; } = "";
 
@@ -130,4 +133,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
 
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }
+
+    public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
+
+    /// <summary>True if the member must not pass its data on: see <see cref="AlarmTable.Suspects"/>.</summary>
+    public bool IsSuspected(MemberId member) => AlarmTable.Suspects(Alarms, member);
 }

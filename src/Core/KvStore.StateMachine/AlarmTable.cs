@@ -32,6 +32,25 @@ public sealed class AlarmTable
 
     public bool HasCorrupt { get; }
 
+    /// <summary>True if a CORRUPT alarm names the member.</summary>
+    public static bool Names(IReadOnlyList<Alarm> alarms, MemberId member)
+    {
+        for (var i = 0; i < alarms.Count; i++)
+        {
+            if (alarms[i] == new Alarm(AlarmKind.Corrupt, member))
+                return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// True if the member's data may be wrong. Either a CORRUPT alarm names it, or the only such alarm names no member, because members
+    /// differed and no majority agreed. The alarms must be sorted like <see cref="Alarms"/>.
+    /// </summary>
+    public static bool Suspects(IReadOnlyList<Alarm> alarms, MemberId member) =>
+        Names(alarms, member) || alarms is [.., { Kind: AlarmKind.Corrupt, Member.IsNone: true }];
+
     /// <summary>
     /// The reason why an alarm forbids a command, or null if it may run. NOSPACE forbids commands that need space. CORRUPT forbids
     /// all commands that read or write keys and leases. Commands that free space or repair data are always allowed (M18, C15).

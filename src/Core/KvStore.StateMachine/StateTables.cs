@@ -39,6 +39,7 @@ public static class StateTables
         LimitTable.Load(store);
         ClusterRecords.LoadMembers(store);
         ClusterRecords.LoadClusterId(store);
+        ClusterRecords.LoadHistory(store);
         return LeaseRecords.AreReadable(store);
     }
 

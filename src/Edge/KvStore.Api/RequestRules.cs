@@ -1,6 +1,7 @@
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Primitives;
 using KvStore.Protocol;
 
 namespace KvStore.Api;
@@ -19,10 +20,23 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
             return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))
             return EtcdErrors.InvalidClientApiVersion.ToStatus();
+        if (IsRefusedAsCorrupt(call.Method, status.Self))
+            return EtcdErrors.Corrupt.ToStatus();
         return WantsLeader(call) && (!leaders.HasLeaderSoon || leaders.Hangs) ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
     }
 
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";
+
+    /// <summary>
+    /// C15: a member whose data may be wrong does not show it. The KV service checks this itself, after it has waited for the leader. While
+    /// no member is named, each gives its snapshot, because the operator needs them to find the right data.
+    /// </summary>
+    private bool IsRefusedAsCorrupt(RpcMethod method, MemberId self) => node.Applied is { Alarms.Count: > 0 } applied && method.Path switch
+    {
+        "/etcdserverpb.Watch/Watch" or "/etcdserverpb.Lease/LeaseTimeToLive" or "/etcdserverpb.Lease/LeaseLeases" => applied.IsSuspected(self),
+        "/etcdserverpb.Maintenance/Snapshot" => applied.IsNamedCorrupt(self),
+        _ => false,
+    };
 
     /// <summary>
     /// A learner answers Status, serializable ranges (the handler checks that) and the snapshot stream. It also answers Health and Top,

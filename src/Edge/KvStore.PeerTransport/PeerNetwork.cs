@@ -252,10 +252,12 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public async Task<ReadOnlyMemory<byte>> CallAsync(string method, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var headers = PeerHandshake.Ours(Options, Member).ToMetadata();
+        var headers = Headers(Options.Gate?.BriefIntroduction);
         headers.Add(PeerHandshake.MethodHeader, method);
         return await _calls.UnaryAsync(PeerMethods.Call.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken).ConfigureAwait(false);
     }
+
+    public Metadata Headers(string? introduction) => (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
 
     /// <summary>Opens a connection to one of the peer's URLs, tried in turn.</summary>
     public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
@@ -271,11 +273,10 @@ internal sealed class PeerLink : IAsyncDisposable
     private async Task ProbeAsync(CancellationToken stop)
     {
         using var timer = new PeriodicTimer(Options.ProbeInterval, Options.Time);
-        var options = new CallOptions { Headers = PeerHandshake.Ours(Options, Member).ToMetadata(), Timeout = Options.ProbeInterval };
         try
         {
             while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
-                await ProbeOnceAsync(options, stop).ConfigureAwait(false);
+                await ProbeOnceAsync(stop).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -283,8 +284,10 @@ internal sealed class PeerLink : IAsyncDisposable
         }
     }
 
-    private async Task ProbeOnceAsync(CallOptions options, CancellationToken stop)
+    private async Task ProbeOnceAsync(CancellationToken stop)
     {
+        // Streams last long, so the probes keep the peer's gate up to date.
+        var options = new CallOptions { Headers = Headers(Options.Gate?.Introduce()), Timeout = Options.ProbeInterval };
         var begun = Options.Time.GetTimestamp();
         try
         {

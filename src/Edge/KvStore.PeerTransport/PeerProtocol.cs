@@ -25,12 +25,16 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     internal const string FeaturesHeader = "kv-features";
     internal const string ChannelHeader = "kv-channel";
     internal const string MethodHeader = "kv-method";
+    internal const string IntroductionHeader = "kv-introduction";
 
     /// <summary>The maximum frame size that the sender accepts.</summary>
     public int FrameBytesMax { get; init; } = RequestSizes.FormerFrameBytesMax;
 
     /// <summary>What the sender understands. Older releases send no such header.</summary>
     public PeerFeatures Features { get; init; }
+
+    /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>. Older releases send none.</summary>
+    public string? Introduction { get; init; }
 
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
         new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls) { FrameBytesMax = options.FrameBytesMax, Features = PeerFeatures.All };
@@ -44,6 +48,8 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         metadata.Add(VersionHeader, Version.ToString(CultureInfo.InvariantCulture));
         metadata.Add(FrameBytesHeader, FrameBytesMax.ToString(CultureInfo.InvariantCulture));
         metadata.Add(FeaturesHeader, ((int)Features).ToString(CultureInfo.InvariantCulture));
+        if (Introduction is not null)
+            metadata.Add(IntroductionHeader, Introduction);
         // Leave out URLs with other characters: the path of a socket can have them, but a header cannot.
         var urls = string.Join(',', FromUrls.Where(static url => url.All(static c => c is >= ' ' and <= '~')));
         if (urls.Length > 0)
@@ -58,7 +64,10 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
             || !int.TryParse(header(VersionHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var version))
             return null;
         var urls = header(UrlsHeader) is { Length: > 0 } list ? list.Split(',') : [];
-        var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls);
+        var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
+        {
+            Introduction = header(IntroductionHeader),
+        };
         if (int.TryParse(header(FeaturesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var features))
             handshake = handshake with { Features = (PeerFeatures)features };
         // Every version accepts at least the old maximum. A smaller number would stop all entries to that member.
@@ -67,8 +76,8 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
             : handshake;
     }
 
-    /// <summary>OK if the handshake is meant for us and its sender is allowed; otherwise the error for the logs of both members.</summary>
-    internal GrpcStatus Check(PeerTransportOptions us, Func<MemberId, bool> wasRemoved)
+    /// <summary>OK if the handshake is meant for us; otherwise the error for the logs of both members.</summary>
+    internal GrpcStatus Check(PeerTransportOptions us)
     {
         if (Version != ProtocolVersion)
             return Refuse($"peer protocol version mismatch: remote {Version.ToString(CultureInfo.InvariantCulture)}, local {ProtocolVersion.ToString(CultureInfo.InvariantCulture)}");
@@ -76,9 +85,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
             return Refuse($"cluster ID mismatch: remote {Cluster}, local {us.Cluster}");
         if (To != us.Self)
             return Refuse($"member ID mismatch: sent to {To}, this is {us.Self}");
-        if (From == us.Self || From.IsNone)
-            return Refuse($"member ID {From} cannot be a peer of {us.Self}");
-        return wasRemoved(From) ? new GrpcStatus(StatusCode.PermissionDenied, RemovedText) : GrpcStatus.OK;
+        return From == us.Self || From.IsNone ? Refuse($"member ID {From} cannot be a peer of {us.Self}") : GrpcStatus.OK;
     }
 
     internal static bool TryReadChannel(string? value, out PeerChannel channel)

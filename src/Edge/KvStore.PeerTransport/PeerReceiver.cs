@@ -34,7 +34,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     /// <summary>The methods between members, whose messages have no .proto.</summary>
     public ServerServiceDefinition Bind() => ServerServiceDefinition.CreateBuilder()
         .AddMethod(EncodedMethod.Of(PeerMethods.Call), AnswerAsync)
-        .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbe)
+        .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
         .Build();
 
     /// <summary>Ends the streams of a removed member.</summary>
@@ -60,7 +60,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         string? Header(string name) => http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
         var remote = http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null;
         var isChannel = PeerHandshake.TryReadChannel(Header(PeerHandshake.ChannelHeader), out var channel);
-        var refusal = Check(Header, remote, out var handshake);
+        var (refusal, handshake) = await CheckAsync(Header, remote, isCall: false, http.RequestAborted).ConfigureAwait(false);
         if (refusal.IsOK && !isChannel)
             refusal = new GrpcStatus(StatusCode.InvalidArgument, "unknown peer channel");
         if (refusal.IsOK && transport.Inbox is null)
@@ -155,32 +155,41 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         if (!_handlers.TryGetValue(method, out var entry))
             throw new GrpcException(StatusCode.Unimplemented, $"unknown peer method {method}");
         var isStranger = entry.IsOpenToStrangers && call.Header(PeerHandshake.FromHeader) is null;
-        var from = isStranger ? MemberId.None : Accept(call).From;
+        var from = isStranger ? MemberId.None : (await AcceptAsync(call, isCall: true).ConfigureAwait(false)).From;
         return new EncodedAnswer { Body = await entry.Handler(from, request.Bytes, call.CancellationToken).ConfigureAwait(false) };
     }
 
-    private Task<EncodedAnswer> AnswerProbe(EncodedRequest request, ServerCallContext context)
+    private async Task<EncodedAnswer> AnswerProbeAsync(EncodedRequest request, ServerCallContext context)
     {
-        Accept(GrpcCall.Of(context));
-        return Task.FromResult(new EncodedAnswer());
+        await AcceptAsync(GrpcCall.Of(context), isCall: false).ConfigureAwait(false);
+        return new EncodedAnswer();
     }
 
     /// <summary>The caller's handshake; throws if the caller is refused.</summary>
-    private PeerHandshake Accept(GrpcCall call)
+    private async ValueTask<PeerHandshake> AcceptAsync(GrpcCall call, bool isCall)
     {
-        var verdict = Check(call.Header, call.RemoteEndPoint, out var handshake);
+        var (verdict, handshake) = await CheckAsync(call.Header, call.RemoteEndPoint, isCall, call.CancellationToken).ConfigureAwait(false);
         return verdict.IsOK ? handshake : throw new GrpcException(verdict);
     }
 
-    private GrpcStatus Check(Func<string, string?> header, EndPoint? remote, out PeerHandshake handshake)
+    /// <summary>The handshake is valid only if the verdict is OK.</summary>
+    private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> CheckAsync(
+        Func<string, string?> header, EndPoint? remote, bool isCall, CancellationToken cancellationToken)
     {
         var read = PeerHandshake.Read(header);
-        handshake = read!;
-        var verdict = read is null
-            ? new GrpcStatus(StatusCode.InvalidArgument, "the peer handshake is missing or invalid")
-            : read.Check(transport.Options, transport.WasRemoved);
+        var verdict = read?.Check(transport.Options) ?? new GrpcStatus(StatusCode.InvalidArgument, "the peer handshake is missing or invalid");
+        if (verdict.IsOK && transport.Options.Gate is { } gate)
+        {
+            verdict = isCall
+                ? gate.Check(read!.From, read.Introduction)
+                : await gate.AdmitAsync(read!.From, read.Introduction, cancellationToken).ConfigureAwait(false);
+        }
+
+        // This comes after the gate, because a removal in this history says nothing about a member of another.
+        if (verdict.IsOK && transport.WasRemoved(read!.From))
+            verdict = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
         if (!verdict.IsOK)
             transport.Events.OnRefused?.Invoke(remote, read?.From ?? MemberId.None, verdict.Message);
-        return verdict;
+        return (verdict, read!);
     }
 }

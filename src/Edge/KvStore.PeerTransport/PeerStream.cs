@@ -107,7 +107,7 @@ internal sealed class PeerStream
 
     private Metadata Headers()
     {
-        var headers = PeerHandshake.Ours(_link.Options, _link.Member).ToMetadata();
+        var headers = _link.Headers(_link.Options.Gate?.Introduce());
         headers.Add(PeerHandshake.ChannelHeader, PeerHandshake.ChannelName(_channel));
         return headers;
     }

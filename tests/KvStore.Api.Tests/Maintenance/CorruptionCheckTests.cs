@@ -46,7 +46,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().Equal(Third);
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = Third.Value, Alarm = AlarmType.Corrupt });
-        // As in etcd, writes are now refused and reads still work.
+        // Writes are now refused, and a sound member still serves reads.
         (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w"))).Should().Be("DataLoss: etcdserver: corrupt cluster");
         (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") })).Kvs.Should().ContainSingle();
     }
@@ -58,6 +58,56 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: 5, third: 5);
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().Equal(_host.Member.Status.Self);
+    }
+
+    /// <summary>Either of the two may be the sound one, until the third is back.</summary>
+    [Fact]
+    public async Task Check_TwoDifferAndTheThirdIsAway_NamesNoMemberUntilAMajorityAgrees()
+    {
+        Answer(other: 5, third: null);
+        await _check.CheckAsync(atCompaction: false, default);
+        _told.Should().Equal(MemberId.None);
+        Answer(other: 5, third: 5);
+        await _check.CheckAsync(atCompaction: false, default);
+        _told.Should().Equal(MemberId.None, _host.Member.Status.Self);
+    }
+
+    [Fact]
+    public async Task Check_AllDiffer_NamesNoMember()
+    {
+        Answer(other: 5, third: 6);
+        await _check.CheckAsync(atCompaction: false, default);
+        _told.Should().Equal(MemberId.None);
+    }
+
+    [Fact]
+    public async Task Check_TheDecidingMemberWasAMomentBehind_AsksItAgain()
+    {
+        Answer(other: 5, third: _own.Hash);
+        var (answer, asked) = (_host.Peers.Answer, 0);
+        _host.Peers.Answer = (to, method, request) =>
+            to == Third && ++asked == 1 ? throw new GrpcException(StatusCode.OutOfRange, "a future revision") : answer!(to, method, request);
+        await _check.CheckAsync(atCompaction: false, default);
+        _told.Should().Equal(Other);
+    }
+
+    /// <summary>Two learners have copied the leader's fault. With it they are three of five members, but one of three voters.</summary>
+    [Fact]
+    public async Task Check_LearnersAgreeWithTheLeader_TheVotersDecide()
+    {
+        var status = _host.Member.Status;
+        MemberId[] learners = [new(0xD), new(0xE)];
+        _host.Member.Status = status with { Members = [.. status.Members, .. learners.Select(id => new StateMachine.Member { Id = id, IsLearner = true })] };
+        _host.Peers.Answer = (to, _, _) => new HashKVResponse(_own) { Hash = learners.Contains(to) ? _own.Hash : 5 }.ToByteArray();
+        await _check.CheckAsync(atCompaction: false, default);
+        _told.Should().BeEquivalentTo([status.Self, .. learners]);
+    }
+
+    [Fact]
+    public async Task Start_AnotherDiffersFromTheMajority_IsSound()
+    {
+        Answer(other: _own.Hash, third: _own.Hash + 1);
+        (await _check.IsSoundAsync(default)).Should().BeTrue();
     }
 
     [Fact]

@@ -53,6 +53,50 @@ public sealed class SnapshotTests
             cluster.Await(member, member.Put("limited/2", "v")).Error!.Text.Should().Contain("it would have 24 bytes, the limit is 20");
     }
 
+    /// <summary>C15. Member 0 stands for an alarm that names no member.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Leader_WhoseDataMayBeWrong_SendsNone(bool isNamed)
+    {
+        var cluster = TestCluster.Found(3, seed: 1, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        var alarm = new Protocol.Etcd.AlarmRequest
+        {
+            Action = Protocol.Etcd.AlarmRequest.Types.AlarmAction.Activate,
+            MemberID = isNamed ? leader.Id.Value : 0,
+            Alarm = Protocol.Etcd.AlarmType.Corrupt,
+        };
+        cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.Alarm, alarm.ToByteArray()));
+        cluster.Run(TimeSpan.FromSeconds(30));
+        late.Start();
+        cluster.Run(TimeSpan.FromSeconds(30));
+        late.Traced.Should().NotContain(traced => traced.Kind == TraceKind.SnapshotInstalled);
+
+        alarm.Action = Protocol.Etcd.AlarmRequest.Types.AlarmAction.Deactivate;
+        cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.Alarm, alarm.ToByteArray()));
+        cluster.UntilConverged();
+        late.Traced.Should().Contain(traced => traced.Kind == TraceKind.SnapshotInstalled);
+    }
+
+    [Fact]
+    public void LateMember_GetsTheFirstHistoryId()
+    {
+        var cluster = TestCluster.Found(3, seed: 1, ShortLog);
+        var (leader, late) = LeaveOneBehind(cluster);
+        for (var id = 7UL; id < 40; id++)
+        {
+            var proposed = new Protocol.Commands.MemberAttributes { History = id };
+            cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.MemberAttributes, proposed.ToByteArray()));
+        }
+
+        cluster.Run(TimeSpan.FromSeconds(5));
+        late.Start();
+        cluster.UntilConverged();
+        late.Traced.Should().Contain(traced => traced.Kind == TraceKind.SnapshotInstalled);
+        cluster.Members.Select(member => member.Status.History).Should().Equal(7UL, 7UL, 7UL);
+    }
+
     [Fact]
     public void Counters_GoOnAfterIt()
     {

@@ -24,6 +24,8 @@ public sealed class SnapshotRestoreTests
             member.Start();
         var leader = cluster.Leader();
         var revision = leader.CurrentRevision;
+        foreach (var opened in cluster.Members.Select(member => member.Node!.Opened))
+            (opened.RestoredAt, opened.RestoredMembers.Count, opened.BeginsAlone, opened.HasHadLeader).Should().Be((revision, count, count == 1, false));
         // The alarm came along, as in etcd.
         cluster.Await(leader, leader.Put("after", "restore")).Error.Should().Be(Protocol.EtcdErrors.NoSpace);
         cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.Alarm, Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Etcd.AlarmRequest

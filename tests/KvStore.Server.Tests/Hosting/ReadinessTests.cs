@@ -48,6 +48,22 @@ public sealed class ReadinessTests
         looksAtRead.Should().Be(3);
     }
 
+    /// <summary>A member that has a leader, or still applies its log, will be ready soon: clients must go on to another one meanwhile.</summary>
+    [Fact]
+    public async Task Member_IsStrandedOnlyWithoutALeaderAndWithItsLogApplied()
+    {
+        var looks = 0;
+        NodeStatus Status() => ++looks switch
+        {
+            <= 15 => _published,
+            <= 30 => _published with { Leader = MemberId.None, CommitIndex = new LogIndex(9) },
+            _ => _published with { Leader = MemberId.None },
+        };
+        await new Readiness(Status, () => default)
+            .UntilReadyOrStrandedAsync(new TaskCompletionSource().Task, TimeSpan.FromMilliseconds(20), TimeProvider.System).WaitAsync(_patience);
+        looks.Should().BeGreaterThan(30);
+    }
+
     [Fact]
     public async Task Stop_EndsTheWaiting()
     {

@@ -1,6 +1,8 @@
 using KvStore.Api;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Protocol;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Serilog;
@@ -8,7 +10,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The listeners for clients and for monitoring. Metrics and health are served from the start, the client ports only when the member is ready.
+/// The listeners for clients and for monitoring. Metrics and health are served from the start, the client ports only when the member is ready
+/// or finds no leader.
 /// </summary>
 internal sealed class ClientListeners : IAsyncDisposable
 {
@@ -17,6 +20,8 @@ internal sealed class ClientListeners : IAsyncDisposable
     public const string MetricsUrls = "listen-metrics-urls";
 
     private static readonly TimeSpan SnapshotPoll = TimeSpan.FromMilliseconds(20);
+
+    private static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
 
     private readonly ServerOptions _options;
     private readonly ILogger _logger;
@@ -27,7 +32,7 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
 
-    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, EtcdServices services, KvNode node, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
+    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, EtcdServices services, KvNode node, HistoryGate gate, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
     {
         _options = options;
         _logger = logger;
@@ -41,7 +46,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             Admit = call =>
             {
                 calls.OnAdmitted(call);
-                return services.Admit(call);
+                return gate.IsOutvoted && ShowsKeys(call.Method) ? NoLeader : services.Admit(call);
             },
             OnFinished = (call, status) =>
             {
@@ -114,6 +119,9 @@ internal sealed class ClientListeners : IAsyncDisposable
             _sockets, endpoints, flag, limits, _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger), _logger, pipeline,
             role == "metrics" ? _descriptors.Metrics : _descriptors.Clients).ConfigureAwait(false));
     }
+
+    private static bool ShowsKeys(RpcMethod method) =>
+        method.Path.StartsWith("/etcdserverpb.KV/", StringComparison.Ordinal) || method.Path == "/etcdserverpb.Watch/Watch";
 
     private static Task HangUp(HttpContext context)
     {

@@ -26,6 +26,9 @@ internal sealed class KvServer : IAsyncDisposable
     /// <summary>How long a removed leader waits until the other members know about the removal. They keep their connections to it as long.</summary>
     private static readonly TimeSpan LeavingMax = TimeSpan.FromMinutes(1);
 
+    /// <summary>A restarted member opens its client ports after so many election timeouts without a leader. An election takes up to two.</summary>
+    private const int StrandedTimeouts = 3;
+
     private static readonly TimeSpan LeavingPoll = TimeSpan.FromMilliseconds(100);
 
     private readonly ServerOptions _options;
@@ -46,6 +49,8 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly StallLog _stalls;
     private AuditLog? _audit;
     private KvNode? _node;
+    private HistoryGate? _gate;
+    private CorruptLeader? _corruptLeader;
     private PeerNetwork? _network;
     private EtcdServices? _services;
     private SpaceRelease? _space;
@@ -173,11 +178,13 @@ internal sealed class KvServer : IAsyncDisposable
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
 
-        _network = new PeerNetwork(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self), PeerObservers());
+        _gate = NodeSetup.OpenGate(_options, _node, _logger);
+        _network = new PeerNetwork(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self) with { Gate = _gate }, PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
         _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, _apiOptions with { Audit = _audit?.Trail }, _auth.Security);
+        _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
 
@@ -185,7 +192,7 @@ internal sealed class KvServer : IAsyncDisposable
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
-        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _audit?.Trail, _metrics, _stopping.Token);
+        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
         await _clientListeners.ShowMetricsAsync().ConfigureAwait(false);
         var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
         await maintenance.CheckAsync(stop).ConfigureAwait(false);
@@ -253,14 +260,24 @@ internal sealed class KvServer : IAsyncDisposable
 
     /// <summary>
     /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no leader", which ends some watches.
-    /// While the ports are closed, clients use another member.
+    /// While the ports are closed, clients use another member. A member that has data and finds no leader opens them anyway, for disaster recovery.
     /// </summary>
     private async Task ServeWhenReadyAsync(KvNode node, EtcdServices services, ClientListeners listeners)
     {
         try
         {
-            await new Readiness(() => node.Status, () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex)).WaitAsync(_stopping.Token).ConfigureAwait(false);
+            var readiness = new Readiness(() => node.Status, () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex));
+            var ready = readiness.WaitAsync(_stopping.Token);
+            await (node.Opened.HasHadLeader
+                ? readiness.UntilReadyOrStrandedAsync(ready, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System)
+                : ready).ConfigureAwait(false);
+            var isStranded = !ready.IsCompleted;
+            if (isStranded)
+                ForeignDirectory.Refuse(node.Status, _options.Name, _options.AdvertisePeer);
             await listeners.LetClientsInAsync().ConfigureAwait(false);
+            if (isStranded)
+                _logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
+            await ready.ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -299,7 +316,10 @@ internal sealed class KvServer : IAsyncDisposable
         _node!.Tick(now);
         _quorum.OnTick(now, _node.Status);
         _stalls.OnTick(now, _node.Stall);
-        if (_wasToldRemoved || _node.Status is { IsRemoved: true } or { Quarantine: not null })
+        _corruptLeader!.OnTick();
+        if (_gate!.OnTick(now) is { } command)
+            _node.TryPropose(RequestId.None, command);
+        if (_wasToldRemoved || _gate.OwnFault is not null || _node.Status is { IsRemoved: true } or { Quarantine: not null })
             _noMember.TrySetResult();
     }
 
@@ -309,6 +329,13 @@ internal sealed class KvServer : IAsyncDisposable
         try
         {
             await _noMember.Task.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            if (_gate!.OwnFault is { } fault)
+            {
+                // MemberProcess logs it.
+                _ending.TrySetException(new StartException(fault));
+                return;
+            }
+
             if (node.Status.Quarantine is null)
             {
                 await WhileOthersNeedItAsync(node).ConfigureAwait(false);

@@ -2,6 +2,7 @@ using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
+using KvStore.Primitives;
 using KvStore.RocksDb;
 using KvStore.StateMachine;
 using Serilog;
@@ -42,6 +43,13 @@ internal static class NodeSetup
         var node = Options(options, calls, tokens);
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
         return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop).ConfigureAwait(false));
+    }
+
+    /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>
+    public static HistoryGate OpenGate(ServerOptions options, KvNode node, ILogger logger)
+    {
+        var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), Places(options));
+        return new HistoryGate(file, node.Opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
     }
 
     /// <summary>The directories of the store's tables and the log's segments.</summary>

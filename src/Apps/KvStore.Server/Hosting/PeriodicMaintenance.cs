@@ -10,7 +10,12 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, I
 {
     private readonly CorruptionCheck _check = new(node, services.Calls, peers, options)
     {
-        OnCorrupt = corrupt => logger.Fail(null, "found a member with different data; raised the CORRUPT alarm", ("member", corrupt.ToString())),
+        OnCorrupt = corrupt => logger.Fail(
+            null,
+            corrupt.IsNone
+                ? "members have different data and no majority agrees; raised the CORRUPT alarm"
+                : "found a member with different data; raised the CORRUPT alarm",
+            ("member", corrupt.ToString())),
     };
 
     /// <summary>Compares the data before the member serves clients (--feature-gates=InitialCorruptCheck=true).</summary>

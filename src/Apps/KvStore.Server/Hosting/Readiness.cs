@@ -21,4 +21,27 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
         while (status() is not { IsPublished: true, HasLeader: true } || (await read().AsTask().WaitAsync(stopping).ConfigureAwait(false)).Error is not null)
             await poll.WaitForNextTickAsync(stopping).ConfigureAwait(false);
     }
+
+    /// <summary>
+    /// Waits until the member is ready, or has applied its log and had no leader for so long that it will hardly get one. Its data may
+    /// then be the last that is left, and the operator must be able to see and save it.
+    /// </summary>
+    /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
+    /// <param name="patience">How long the member must have been without a leader.</param>
+    /// <param name="time">The clock.</param>
+    public async Task UntilReadyOrStrandedAsync(Task ready, TimeSpan patience, TimeProvider time)
+    {
+        using var poll = new PeriodicTimer(patience / 10, time);
+        var since = time.GetTimestamp();
+        while (await Task.WhenAny(ready, poll.WaitForNextTickAsync().AsTask()).ConfigureAwait(false) != ready)
+        {
+            var now = status();
+            if (now.HasLeader)
+                since = time.GetTimestamp();
+            else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= patience)
+                return;
+        }
+
+        await ready.ConfigureAwait(false);
+    }
 }

@@ -65,6 +65,8 @@ internal sealed class ClusterLog(ILogger logger)
     private static string HintOf(Alarm alarm) => alarm.Kind switch
     {
         AlarmKind.NoSpace => "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
+        AlarmKind.Corrupt when alarm.Member.IsNone =>
+            "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",
         AlarmKind.Corrupt => "the named member has different data, so the cluster refuses requests; remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory",
         _ => "run `kvctl alarm disarm`",
     };

@@ -20,13 +20,14 @@ namespace KvStore.Node;
 internal static class ForcedCluster
 {
     /// <summary>Applies the rest of the log to the store and removes all other members. The result is durable when this returns.</summary>
-    public static void Begin(WalRecovery recovered, Applier applier, IOrderedStore store, StoreCatalog catalog, NodeOptions options)
+    /// <returns>False if the member was already alone.</returns>
+    public static bool Begin(WalRecovery recovered, Applier applier, IOrderedStore store, StoreCatalog catalog, NodeOptions options)
     {
         var passedOver = ApplyAll(recovered, applier, options);
         var change = Change(recovered.Identity.Member, applier.Cluster.Members);
         var isChanged = change.Steps.Count > 0 || applier.Cluster.Members.IsJoint;
         if (!isChanged && !passedOver)
-            return;
+            return false;
         // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets the store,
         // and never one of the skipped entries.
         var entry = new LogEntry(
@@ -40,6 +41,7 @@ internal static class ForcedCluster
         applier.Commit();
         // Flush the store before the log starts after this entry (N-1).
         store.Flush();
+        return isChanged;
     }
 
     /// <returns>True if the log has uncommitted membership changes, which are skipped.</returns>

@@ -30,11 +30,18 @@ internal sealed record MemberRestore
 
     public required RaftState Raft { get; init; }
 
+    /// <summary>True if there was no log before this start.</summary>
+    public required bool IsNew { get; init; }
+
+    /// <summary>True if --force-new-cluster has removed other members.</summary>
+    public required bool WasForced { get; init; }
+
     public static MemberRestore Open(NodePlatform platform, NodeOptions options, BootstrapPlan plan, Func<OpenStore, Applier> makeApplier)
     {
         MakeDirectories(platform.Files, options);
         // Open the log in parallel to the store, which takes longer. They depend on each other only after both are read.
-        var openedLog = BeginLog(platform, options, plan);
+        var isNew = !MemberData.HasLog(platform.Files, platform.Stores, options);
+        var openedLog = BeginLog(platform, options, plan, isNew);
         IOrderedStore? ordered = null;
         try
         {
@@ -61,10 +68,11 @@ internal sealed record MemberRestore
             var applier = makeApplier(store);
             var (log, recovered) = openedLog();
             recovered = OfStore(recovered, applier.State);
+            var wasForced = false;
             if (IsBlank(recovered) && applier.State.Index == LogIndex.Zero && plan.IsFounder)
                 recovered = FoundingLog.Write(log, recovered, plan.Members);
             else if (options.ForcesNewCluster)
-                ForcedCluster.Begin(recovered, applier, ordered, catalog, options);
+                wasForced = ForcedCluster.Begin(recovered, applier, ordered, catalog, options);
             var raft = Join(log, recovered, applier, catalog, options);
             catalog.LogHasBegun();
             catalog.RemoveLeftBehind();
@@ -76,6 +84,8 @@ internal sealed record MemberRestore
                 Store = store,
                 Applier = applier,
                 Raft = raft,
+                IsNew = isNew,
+                WasForced = wasForced,
             };
         }
         catch
@@ -131,10 +141,9 @@ internal sealed record MemberRestore
     /// <summary>
     /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the result to wait for the log.
     /// </summary>
-    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(NodePlatform platform, NodeOptions options, BootstrapPlan plan)
+    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(NodePlatform platform, NodeOptions options, BootstrapPlan plan, bool isNew)
     {
         // An existing log contains its own identity. The plan's identity is only for a member without a log.
-        var isNew = !MemberData.HasLog(platform.Files, platform.Stores, options);
         var identity = isNew && !plan.IsRestart ? new WalIdentity(plan.Cluster, plan.Self) : null;
         var held = WriteAheadLog.Hold(platform.Files, options.WalDirectory);
         (WriteAheadLog, WalRecovery) opened = default;

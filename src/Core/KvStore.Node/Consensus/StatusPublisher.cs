@@ -68,6 +68,7 @@ internal sealed class StatusPublisher
             AppliedIndex = raft.AppliedIndex,
             Members = cluster.Members.Members,
             RemovedMembers = cluster.Members.Removed,
+            History = cluster.History,
             ClusterVersion = cluster.Version,
             DowngradeTarget = cluster.DowngradeTarget,
             LeaderSince = _leaderSince,

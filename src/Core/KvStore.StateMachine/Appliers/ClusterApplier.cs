@@ -21,6 +21,7 @@ internal sealed class ClusterApplier
         State = new ClusterState
         {
             Id = ClusterRecords.LoadClusterId(store),
+            History = ClusterRecords.LoadHistory(store),
             Members = ClusterRecords.LoadMembers(store),
             Version = ClusterRecords.LoadVersion(store),
             DowngradeTarget = ClusterRecords.LoadDowngrade(store),
@@ -36,6 +37,9 @@ internal sealed class ClusterApplier
             return error;
         ClusterRecords.PutChanges(_writer.Batch, State.Members, changed);
         State = State with { Members = changed };
+        // --force-new-cluster begins another history.
+        if (change.Forced)
+            SetHistory(0);
 
         var listField = 2;
         if (change.Steps.Count > 0 && IsAdd(change.Steps[0]))
@@ -84,11 +88,19 @@ internal sealed class ClusterApplier
     /// <summary>A member publishes its name and client URLs. If it was removed in the meantime, the command has no effect (C1).</summary>
     private void ApplyAttributes(MemberAttributes attributes)
     {
+        if (attributes.History != 0 && State.History == 0)
+            SetHistory(attributes.History);
         if (State.Members.Find(new MemberId(attributes.MemberId)) is not { } member)
             return;
         var named = member with { Name = attributes.Name, ClientUrls = [.. attributes.ClientUrls] };
         ClusterRecords.PutMember(_writer.Batch, named);
         State = State with { Members = State.Members.With(named) };
+    }
+
+    private void SetHistory(ulong history)
+    {
+        ClusterRecords.PutHistory(_writer.Batch, history);
+        State = State with { History = history };
     }
 
     private void ApplyVersion(string version)

@@ -19,6 +19,9 @@ public sealed record ClusterState
     /// </summary>
     public required ClusterId Id { get; init; }
 
+    /// <summary>The first ID that a leader has proposed for this history; 0 if there is none, or an older release applied it.</summary>
+    public required ulong History { get; init; }
+
     public required MemberTable Members { get; init; }
 
     /// <summary>major.minor.patch; empty until the members have agreed on a version.</summary>
@@ -31,7 +34,7 @@ public sealed record ClusterState
 /// <summary>
 /// The records of the cluster. <c>nm</c> + id → <c>MemberRecord</c> · <c>nr</c> + id → empty, for a removed member. In the meta
 /// table: <c>mcluster</c> → cluster id · <c>mversion</c> → cluster version · <c>mdowngrade</c> → target version, only during a
-/// downgrade. Ids are 8 bytes big-endian.
+/// downgrade · <c>mhistory</c> → history id. Ids are 8 bytes big-endian.
 /// </summary>
 internal static class ClusterRecords
 {
@@ -41,6 +44,8 @@ internal static class ClusterRecords
     private const int KeyBytes = 10;
 
     private static ReadOnlySpan<byte> ClusterIdKey => "mcluster"u8;
+
+    private static ReadOnlySpan<byte> HistoryKey => "mhistory"u8;
 
     private static ReadOnlySpan<byte> VersionKey => "mversion"u8;
 
@@ -97,19 +102,13 @@ internal static class ClusterRecords
         return new MemberTable(members, removed);
     }
 
-    public static void PutClusterId(StoreBatch batch, ClusterId cluster)
-    {
-        Span<byte> value = stackalloc byte[8];
-        BinaryPrimitives.WriteUInt64BigEndian(value, cluster.Value);
-        batch.Put(ClusterIdKey, value);
-    }
+    public static void PutClusterId(StoreBatch batch, ClusterId cluster) => PutId(batch, ClusterIdKey, cluster.Value);
 
-    public static ClusterId LoadClusterId(IOrderedStore store)
-    {
-        var value = Load(store, ClusterIdKey);
-        Check.That(value.Length is 0 or 8, "a cluster id is stored in eight bytes");
-        return value.Length == 0 ? default : new ClusterId(BinaryPrimitives.ReadUInt64BigEndian(value));
-    }
+    public static ClusterId LoadClusterId(IOrderedStore store) => new(LoadId(store, ClusterIdKey));
+
+    public static void PutHistory(StoreBatch batch, ulong history) => PutId(batch, HistoryKey, history);
+
+    public static ulong LoadHistory(IOrderedStore store) => LoadId(store, HistoryKey);
 
     public static void PutVersion(StoreBatch batch, string version) => batch.Put(VersionKey, Encoding.UTF8.GetBytes(version));
 
@@ -125,6 +124,20 @@ internal static class ClusterRecords
     }
 
     public static string LoadDowngrade(IOrderedStore store) => Encoding.UTF8.GetString(Load(store, DowngradeKey));
+
+    private static void PutId(StoreBatch batch, ReadOnlySpan<byte> key, ulong id)
+    {
+        Span<byte> value = stackalloc byte[8];
+        BinaryPrimitives.WriteUInt64BigEndian(value, id);
+        batch.Put(key, value);
+    }
+
+    private static ulong LoadId(IOrderedStore store, ReadOnlySpan<byte> key)
+    {
+        var value = Load(store, key);
+        Check.That(value.Length is 0 or 8, "an id is stored in eight bytes");
+        return value.Length == 0 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(value);
+    }
 
     private static byte[] Load(IOrderedStore store, ReadOnlySpan<byte> key)
     {

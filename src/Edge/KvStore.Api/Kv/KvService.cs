@@ -231,7 +231,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         if (!mayUseDisk)
             view.StayInMemory();
         var reads = 1;
-        var error = kind switch
+        var error = RefusalAsCorrupt() ?? kind switch
         {
             ReadKind.Range when RangeFields.TryRead(request.Span, out var range) => RangeEvaluator.Evaluate(view, range, body, options.ResponseBytesMax),
             ReadKind.Txn when TxnFields.TryRead(request.Span, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, options.ResponseBytesMax, out reads),
@@ -247,13 +247,15 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         try
         {
             using var view = node.OpenView();
-            return stream.Next(view, chunk);
+            return RefusalAsCorrupt() ?? stream.Next(view, chunk);
         }
         finally
         {
             _disk.GiveBack();
         }
     }
+
+    private EtcdError? RefusalAsCorrupt() => node.Applied.IsSuspected(node.Status.Self) ? EtcdErrors.Corrupt : null;
 
     /// <summary>Encodes the start of a RangeStreamResponse. The chunk is its field 1; only the last response has a header.</summary>
     private ReadOnlyMemory<byte> ChunkHead(RangeStream stream, ByteWriter chunk)

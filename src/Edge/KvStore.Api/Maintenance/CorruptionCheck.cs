@@ -9,8 +9,8 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Compares the data of the members by its hash at the same revision (HashKV), because the same log entries must produce the same data. At
-/// the start, a member with different data does not serve. Later, the leader raises the CORRUPT alarm for a member that differs. The
-/// cluster then refuses writes until an operator clears the alarm (C15).
+/// the start, a member with different data does not serve. Later, the leader raises the CORRUPT alarm for a member that differs from a
+/// majority. The cluster then refuses writes, and that member also reads, until an operator clears the alarm (C15).
 /// </summary>
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls peers, ApiOptions options)
 {
@@ -27,12 +27,12 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
 
     private Revision _checkedCompaction;
 
-    /// <summary>Called for each member that an alarm is raised for.</summary>
+    /// <summary>Called for each member that an alarm is raised for; with none if members differ and no majority agrees.</summary>
     public Action<MemberId>? OnCorrupt { get; init; }
 
     /// <summary>
-    /// Whether this member may serve. False if another member has different data at the same revision. Members that cannot be reached, or
-    /// are at other revisions, are skipped.
+    /// Whether this member may serve. False if another member has different data at the same revision, unless a majority agrees with
+    /// this one. Members that cannot be reached, or are at other revisions, are skipped.
     /// </summary>
     public async Task<bool> IsSoundAsync(CancellationToken stopping)
     {
@@ -41,7 +41,8 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
         if (own is null)
             return true;
         var others = await OthersAsync(own, options.Time.GetElapsedTime(started), stopping).ConfigureAwait(false);
-        return others.All(other => !Differs(own, other.Hash));
+        var status = node.Status;
+        return Different(status, own, others).All(member => !member.IsNone && member != status.Self);
     }
 
     /// <summary>Runs the check until cancelled. Only the leader compares.</summary>
@@ -78,8 +79,12 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
         var own = await OwnAsync(atCompaction ? Compacted() : Revision.Zero, stopping).ConfigureAwait(false);
         if (own is null)
             return;
-        var others = await OthersAsync(own, options.Time.GetElapsedTime(started), stopping).ConfigureAwait(false);
-        foreach (var corrupt in Different(node.Status.Self, own, others, node.Status.Members.Count))
+        var took = options.Time.GetElapsedTime(started);
+        var others = await OthersAsync(own, took, stopping).ConfigureAwait(false);
+        // A member that was only a moment behind may now decide who is right.
+        if (Different(node.Status, own, others) is [{ IsNone: true }])
+            others = [.. others.UnionBy(await OthersAsync(own, took, stopping).ConfigureAwait(false), static other => other.Member)];
+        foreach (var corrupt in Different(node.Status, own, others))
             await RaiseAsync(corrupt).ConfigureAwait(false);
         // Counts as done only if another member could be compared, or if there is none.
         if (atCompaction && (others.Any(other => other.Hash.CompactRevision == own.CompactRevision) || node.Status.Members.Count == 1))
@@ -87,23 +92,25 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
     }
 
     /// <summary>
-    /// The members with different data. If a majority has the same data, that is correct, even if the leader differs. Without a majority,
-    /// the leader's data counts.
+    /// The members whose data differs from that of a majority of the voters, even if one is the leader. Learners do not count for the
+    /// majority, because they have copied a leader's data. If members differ and no majority agrees, the result is member 0.
     /// </summary>
-    internal static IReadOnlyList<MemberId> Different(MemberId self, HashKVResponse own, IReadOnlyList<(MemberId Member, HashKVResponse Hash)> others, int members)
+    private static MemberId[] Different(NodeStatus status, HashKVResponse own, IReadOnlyList<(MemberId Member, HashKVResponse Hash)> others)
     {
-        (MemberId Member, uint Hash)[] comparable =
-            [(self, own.Hash), .. others.Where(other => other.Hash.CompactRevision == own.CompactRevision).Select(other => (other.Member, other.Hash.Hash))];
-        var largest = comparable.GroupBy(member => member.Hash).MaxBy(group => group.Count())!;
-        var right = largest.Count() > members / 2 ? largest.Key : own.Hash;
-        return [.. comparable.Where(member => member.Hash != right).Select(member => member.Member)];
+        var byHash = others.Append((Member: status.Self, Hash: own))
+            .Where(answer => answer.Hash.CompactRevision == own.CompactRevision)
+            .GroupBy(answer => answer.Hash.Hash, answer => answer.Member)
+            .ToList();
+        if (byHash.Count == 1)
+            return [];
+        var voters = status.Members.Where(member => !member.IsLearner).Select(member => member.Id).ToHashSet();
+        var majority = byHash.Find(group => group.Count(voters.Contains) > voters.Count / 2);
+        return majority is null ? [MemberId.None] : [.. byHash.Where(group => group != majority).SelectMany(group => group)];
     }
 
     /// <summary>Answers another member with the hash at the requested revision.</summary>
     internal ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) =>
         calls.AskAsync(call: null, new NodeRequest.HashKv(new Revision(HashKVRequest.Parser.ParseFrom(request.Span).Revision)));
-
-    private static bool Differs(HashKVResponse own, HashKVResponse other) => own.CompactRevision == other.CompactRevision && own.Hash != other.Hash;
 
     private async Task<HashKVResponse?> OwnAsync(Revision at, CancellationToken stopping)
     {
@@ -136,7 +143,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
 
     private async Task RaiseAsync(MemberId corrupt)
     {
-        if (node.Applied.Alarms.Any(alarm => alarm.Member == corrupt && alarm.Kind == AlarmKind.Corrupt))
+        if (node.Applied.IsNamedCorrupt(corrupt))
             return;
         var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = corrupt.Value, Alarm = AlarmType.Corrupt };
         var reply = await calls.ProposeForNobodyAsync(call: null, CommandKind.Alarm, alarm.ToByteArray()).ConfigureAwait(false);

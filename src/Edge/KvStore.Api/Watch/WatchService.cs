@@ -30,7 +30,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         try
         {
             await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
-            var writer = new WatchWriter(stream, queue, call, responses, headers, _lane, measures, options);
+            var writer = new WatchWriter(node, stream, queue, call, responses, headers, _lane, measures, options);
             await RunAsync(ReadAsync(call, stream, queue, requests, ending.Token), writer.RunAsync(ending.Token), queue, ending).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Protocol;
 
 namespace KvStore.Api;
 
@@ -9,7 +10,8 @@ namespace KvStore.Api;
 /// limits how much the lane sends.
 /// </summary>
 internal sealed class WatchWriter(
-    WatchStreamId stream, WatchQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, ResponseHeaders headers, WatchLaneSender lane, ServiceMeasures measures, ApiOptions options)
+    IKvNode node, WatchStreamId stream, WatchQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses,
+    ResponseHeaders headers, WatchLaneSender lane, ServiceMeasures measures, ApiOptions options)
 {
     /// <summary>
     /// A larger frame is flushed before the next one is written. Its pieces are not copied, and other streams of the connection can send in
@@ -34,6 +36,8 @@ internal sealed class WatchWriter(
         while (!cancellationToken.IsCancellationRequested)
         {
             await queue.WaitAsync().ConfigureAwait(false);
+            if (node.Applied.IsSuspected(node.Status.Self))
+                throw EtcdErrors.Corrupt.ToException();
             // The term may have changed.
             _content = null;
             var sent = default(SentFrames);

@@ -1,12 +1,13 @@
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Raft;
+using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
 /// <summary>Sends the leader's snapshots: a few at a time, while other requests wait. Each request of raft is answered once.</summary>
 internal sealed class SnapshotSender(
-    NodeOptions options, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace, ulong firstId)
+    NodeOptions options, MemberId self, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace, ulong firstId)
 {
     private readonly List<(MemberId To, Term Term)> _waiting = [];
     private readonly SortedDictionary<MemberId, Instant> _notBefore = [];
@@ -69,6 +70,13 @@ internal sealed class SnapshotSender(
             }
 
             _waiting.RemoveAt(i);
+            // C15: the receiver would get the same fault, and the two could then outvote a sound member.
+            if (AlarmTable.Suspects(AlarmTable.Load(store).Alarms, self))
+            {
+                Report(to, LogIndex.Zero, "this member's data may be wrong (alarm CORRUPT)", now);
+                continue;
+            }
+
             // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
             if (catalog.TryCopy(store) is not { } copy)
             {

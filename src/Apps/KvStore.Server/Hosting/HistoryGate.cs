@@ -1,0 +1,219 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Node;
+using KvStore.PeerTransport;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Commands;
+using KvStore.Protocol.Identities;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Keeps out peers of another history, and peers that have lost data: it applies the rules of <see cref="Acquaintances"/> to connections,
+/// and stores what they learn. The file is written on a thread of its own. Only a peer that brings a new ID waits for it. Any thread.
+/// </summary>
+internal sealed class HistoryGate : IPeerGate
+{
+    /// <summary>How often applied indexes are stored. On a busy cluster, each probe brings new ones.</summary>
+    private static readonly TimeSpan SaveInterval = TimeSpan.FromSeconds(5);
+
+    /// <summary>A proposal may be lost with its leader.</summary>
+    private static readonly TimeSpan ProposeInterval = TimeSpan.FromSeconds(1);
+
+    private const string Remedy = "remove it from the cluster, then add it again with an empty data directory";
+
+    private readonly Lock _lock = new();
+    private readonly IdentityFile _file;
+    private readonly Func<NodeStatus> _status;
+    private readonly ILogger _logger;
+    private readonly Prng _prng;
+    private readonly Acquaintances _known;
+    private Task<bool> _saving = Task.FromResult(true);
+    private long _saved;
+    private ulong _loggedHistory;
+    private (ulong History, string? Text) _brief;
+    private Instant _saveDue;
+    private Instant _proposeDue;
+    private volatile string? _ownFault;
+
+    /// <summary>Reads the file, and writes it if this start has changed it.</summary>
+    /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
+    public HistoryGate(IdentityFile file, OpenedData opened, Func<NodeStatus> status, Prng prng, ILogger logger)
+    {
+        (_file, _status, _prng, _logger) = (file, status, prng, logger);
+        var stored = opened.IsNew ? null : file.Read();
+        _known = new Acquaintances(stored, opened, prng);
+        if (!_known.ToStore().Equals(stored))
+            file.Write(_known.ToStore());
+    }
+
+    /// <summary>Why this member must stop, once a peer has shown that its data directory is not the right one.</summary>
+    public string? OwnFault => _ownFault;
+
+    /// <summary>True if the cluster has gone on with another history. This member's data must then not pass for the cluster's.</summary>
+    public bool IsOutvoted
+    {
+        get
+        {
+            var status = _status();
+            if (status.HasLeader)
+                return false;
+            lock (_lock)
+                return _known.IsOutvoted(status);
+        }
+    }
+
+    public string BriefIntroduction
+    {
+        get
+        {
+            lock (_lock)
+            {
+                if (_brief.Text is null || _brief.History != _known.History)
+                    _brief = (_known.History, Encode(_known.IntroduceBriefly()));
+                return _brief.Text;
+            }
+        }
+    }
+
+    public string Introduce()
+    {
+        lock (_lock)
+            return Encode(_known.Introduce(_status()));
+    }
+
+    public GrpcStatus Check(MemberId from, string? introduction)
+    {
+        if (!TryDecode(from, introduction, out var peer))
+            return Invalid;
+        lock (_lock)
+            return Answer(_known.Judge(from, peer, _status()), from, peer);
+    }
+
+    public async ValueTask<GrpcStatus> AdmitAsync(MemberId from, string? introduction, CancellationToken cancellationToken)
+    {
+        if (!TryDecode(from, introduction, out var peer))
+            return Invalid;
+        GrpcStatus answer;
+        long needed;
+        lock (_lock)
+        {
+            answer = _ownFault is { } fault ? Refuse(fault) : Answer(_known.Meet(from, peer, _status()), from, peer);
+            needed = _known.LastNewId;
+        }
+
+        // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had voted.
+        while (answer.IsOK && SaveUpTo(needed) is { } saving)
+        {
+            if (!await saving.WaitAsync(cancellationToken).ConfigureAwait(false))
+                return new GrpcStatus(StatusCode.Unavailable, $"cannot write {_file.Path}");
+        }
+
+        return answer;
+    }
+
+    /// <summary>Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.</summary>
+    public byte[]? OnTick(Instant now)
+    {
+        var status = _status();
+        long unsaved = 0;
+        ulong learned = 0;
+        MemberAttributes? proposed = null;
+        lock (_lock)
+        {
+            _known.Update(status);
+            if (_known.History != _loggedHistory)
+                learned = _loggedHistory = _known.History;
+            if (_known.Changes > _saved && (now >= _saveDue || learned != 0))
+                (unsaved, _saveDue) = (_known.Changes, now + SaveInterval);
+            if (now >= _proposeDue && _known.MayProposeHistory(status))
+                (proposed, _proposeDue) = (new MemberAttributes { History = Acquaintances.NewId(_prng) }, now + ProposeInterval);
+        }
+
+        if (learned != 0)
+            _logger.Info("the cluster's history has an ID", ("history-id", $"{learned:x}"));
+        _ = SaveUpTo(unsaved);
+        return proposed is null ? null : new Command { MemberAttributes = proposed }.ToByteArray();
+    }
+
+    private static GrpcStatus Invalid => new(StatusCode.InvalidArgument, "the peer's introduction is invalid");
+
+    /// <summary>Null if the changes are stored. Otherwise a write, which may have begun before them.</summary>
+    private Task<bool>? SaveUpTo(long changes)
+    {
+        lock (_lock)
+        {
+            if (_saved >= changes)
+                return null;
+            if (_saving.IsCompleted)
+                _saving = Task.Factory.StartNew(Save, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            return _saving;
+        }
+    }
+
+    /// <summary>A failure is not final, as it is for the log: the next attempt writes a whole new file.</summary>
+    private bool Save()
+    {
+        Introduction known;
+        long changes;
+        lock (_lock)
+            (known, changes) = (_known.ToStore(), _known.Changes);
+        try
+        {
+            _file.Write(known);
+        }
+        catch (StorageException failed)
+        {
+            _logger.Warn("cannot store the IDs of the other members; new members cannot connect", ("error", failed.Message));
+            return false;
+        }
+
+        lock (_lock)
+            _saved = changes;
+        return true;
+    }
+
+    private GrpcStatus Answer(PeerVerdict verdict, MemberId from, Introduction? peer) => verdict switch
+    {
+        PeerVerdict.Admitted => GrpcStatus.OK,
+        PeerVerdict.NotYet => new GrpcStatus(StatusCode.Unavailable, $"member {from} does not know yet that member {_status().Self} was added"),
+        PeerVerdict.Removed => new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText),
+        PeerVerdict.DirectoryIsNew => Refuse(IsNew(from)),
+        PeerVerdict.DirectoryIsOld => Refuse(IsOld(from)),
+        PeerVerdict.OwnDirectoryIsNew => Refuse(_ownFault = IsNew(_status().Self)),
+        PeerVerdict.OwnDirectoryIsOld => Refuse(_ownFault = IsOld(_status().Self)),
+        _ => Refuse($"history mismatch: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
+            + "they were not founded or restored together, so stop the one whose data you do not want"),
+    };
+
+    private static string IsNew(MemberId member) =>
+        $"member {member} has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or {Remedy}";
+
+    private static string IsOld(MemberId member) =>
+        $"the data directory of member {member} is an older copy that lacks acknowledged entries: put the newest one back, or {Remedy}";
+
+    private static string Describe(Introduction? member) => member is null
+        ? "an older release"
+        : (member.History == 0 ? "no history ID yet" : $"history {member.History:x}")
+            + (member.RestoredAt == 0 ? "" : FormattableString.Invariant($" (restored at revision {member.RestoredAt})"));
+
+    private static GrpcStatus Refuse(string reason) => new(StatusCode.FailedPrecondition, reason);
+
+    private static string Encode(Introduction introduction) => Convert.ToBase64String(introduction.ToByteArray());
+
+    private static bool TryDecode(MemberId from, string? text, out Introduction? peer)
+    {
+        try
+        {
+            peer = text is null ? null : Introduction.Parser.ParseFrom(Convert.FromBase64String(text));
+            return peer is null || (peer.Member == from.Value && peer.Directory != 0);
+        }
+        catch (Exception invalid) when (invalid is FormatException or InvalidProtocolBufferException)
+        {
+            peer = null;
+            return false;
+        }
+    }
+}

@@ -1,0 +1,328 @@
+using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides whether another process is the member that it claims to be, in this member's history (C8, C11; ADR 0039). The IDs of
+/// clusters and members cannot tell, because they are computed from flags. One caller at a time.
+/// </summary>
+/// <remarks>
+/// Members introduce themselves with all that they know, so knowledge also reaches members that were down or joined later. It only
+/// grows: the first directory that is known for a member stays, and its applied index never falls. A member of an older release sends
+/// no introduction, so it can hardly be checked.
+/// </remarks>
+public sealed class Acquaintances
+{
+    /// <summary>Far more than a cluster has members. It keeps the introduction small enough for a header.</summary>
+    private const int OthersMax = 32;
+
+    private readonly Introduction _own;
+    private readonly OpenedData _opened;
+    private readonly ulong _run;
+
+    /// <summary>The peers that were admitted in this run, with their applied index; null for an older release.</summary>
+    private readonly Dictionary<MemberId, LogIndex?> _heard = [];
+
+    /// <summary>The peers whose last introduction showed another history.</summary>
+    private readonly HashSet<MemberId> _foreign = [];
+
+    /// <param name="stored">The content of the <see cref="IdentityFile"/>, or null.</param>
+    /// <param name="opened">What the start found.</param>
+    /// <param name="prng">The source of new IDs.</param>
+    public Acquaintances(Introduction? stored, OpenedData opened, Prng prng)
+    {
+        _opened = opened;
+        _run = NewId(prng);
+        // The file may be all that is left of an earlier directory at this path.
+        var isOwn = stored?.Member == opened.Self.Value && !opened.IsNew
+            && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
+        _own = isOwn ? stored!.Clone() : Begin(opened, prng);
+        if (opened.BeginsAlone && (opened.WasForced || _own.History == 0))
+            _own.History = NewId(prng);
+    }
+
+    /// <summary>The ID of the cluster's history; 0 until it is known.</summary>
+    public ulong History => _own.History;
+
+    /// <summary>Counts all changes of <see cref="ToStore"/>.</summary>
+    public long Changes { get; private set; }
+
+    /// <summary>The value of <see cref="Changes"/> when an ID was last learned. That change must be stored before a peer is listened to.</summary>
+    public long LastNewId { get; private set; }
+
+    /// <summary>A random ID, which is never 0.</summary>
+    public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
+
+    public Introduction ToStore() => _own.Clone();
+
+    /// <summary>Only the IDs of this member, for calls, which are frequent. It changes only with <see cref="History"/>.</summary>
+    public Introduction IntroduceBriefly() =>
+        new() { Member = _own.Member, Directory = _own.Directory, History = _own.History, RestoredAt = _own.RestoredAt };
+
+    public Introduction Introduce(NodeStatus status)
+    {
+        Update(status);
+        var introduction = IntroduceBriefly();
+        (introduction.Run, introduction.Applied, introduction.LogEnd) = (_run, status.AppliedIndex.Value, LogEnd(status));
+        foreach (var known in _own.Others)
+        {
+            if (!IsRemoved(status, known.Member))
+                introduction.Others.Add(known.Clone());
+        }
+
+        foreach (var member in status.Members)
+        {
+            if (member.Id != _opened.Self && introduction.Others.Count < 2 * OthersMax)
+                FindOrAdd(introduction, member.Id.Value).IsListed = true;
+        }
+
+        return introduction;
+    }
+
+    /// <summary>Takes over the history ID from the log, unless one is known.</summary>
+    public void Update(NodeStatus status) => LearnHistory(status.History);
+
+    /// <summary>Judges a peer that connects, and learns from it if it is admitted.</summary>
+    /// <param name="from">The member that it claims to be.</param>
+    /// <param name="peer">Null for an older release.</param>
+    /// <param name="status">This member's status.</param>
+    public PeerVerdict Meet(MemberId from, Introduction? peer, NodeStatus status)
+    {
+        Update(status);
+        var verdict = Judge(from, peer, status);
+        if (verdict != PeerVerdict.OtherHistory)
+            _foreign.Remove(from);
+        else if (IsListed(status, from.Value))
+            _foreign.Add(from);
+        if (verdict != PeerVerdict.Admitted || IsRemoved(status, from.Value))
+            return verdict;
+        if (_heard.Count < OthersMax || IsListed(status, from.Value))
+            _heard[from] = peer is null ? null : new LogIndex(peer.Applied);
+        if (peer is not null)
+            Learn(peer, status);
+        return verdict;
+    }
+
+    /// <summary>Judges a peer without learning from it. The introduction may be a brief one.</summary>
+    public PeerVerdict Judge(MemberId from, Introduction? peer, NodeStatus status)
+    {
+        var known = Find(_own, from.Value);
+        // The restored members run this release, or have run it. So this is a member of the cluster before the restore.
+        if (peer is null)
+            return known is { IsRestoredToo: true, Directory: 0 } ? PeerVerdict.OtherHistory : PeerVerdict.Admitted;
+
+        var ofUs = Find(peer, _own.Member);
+        var historiesDiffer = History != 0 && peer.History != 0 && History != peer.History;
+        if (IsRemoved(status, from.Value))
+        {
+            // A restored member must not hear of a removal in another history: it would stop, and tell the operator to delete its data.
+            return IsOfAnotherRestore(peer, known, ofUs) ? PeerVerdict.OtherHistory
+                : historiesDiffer ? PeerVerdict.Removed
+                : PeerVerdict.Admitted;
+        }
+
+        if (IsAnother(ofUs, _own.Directory))
+            return MustGiveWay(peer) ? PeerVerdict.OwnDirectoryIsNew : PeerVerdict.OtherHistory;
+        if (historiesDiffer || IsOfAnotherRestore(peer, known, ofUs) || IsStrangerToRestore(peer, status))
+            return PeerVerdict.OtherHistory;
+        if (ofUs?.Applied > LogEnd(status))
+            return PeerVerdict.OwnDirectoryIsOld;
+        if (IsAnother(known, peer.Directory))
+            return PeerVerdict.DirectoryIsNew;
+        if (peer.Run == 0)
+            return PeerVerdict.Admitted;
+        // Introductions of one run may overtake each other, so only an earlier run's index counts.
+        if (known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd)
+            return PeerVerdict.DirectoryIsOld;
+        // A joining member has nothing to compare yet. A leftover of another history may answer it, but does not list it.
+        var isJoining = _opened.IsNew && History == 0 && status.AppliedIndex == LogIndex.Zero;
+        return isJoining && peer.History != 0 && ofUs is not { IsListed: true } ? PeerVerdict.NotYet : PeerVerdict.Admitted;
+    }
+
+    /// <summary>True if this member has no leader, and so many voters are of another history that it cannot get one.</summary>
+    public bool IsOutvoted(NodeStatus status)
+    {
+        var (voters, foreign) = (0, 0);
+        foreach (var member in status.Members)
+        {
+            voters += member.IsLearner ? 0 : 1;
+            foreign += !member.IsLearner && _foreign.Contains(member.Id) ? 1 : 0;
+        }
+
+        return !status.HasLeader && foreign > 0 && voters - foreign <= voters / 2;
+    }
+
+    /// <summary>True if this member leads a history without an ID, and may propose one.</summary>
+    /// <remarks>
+    /// An older release applies the entry with the ID and forgets it. After an upgrade, such a member must not propose a second ID. So
+    /// unless it has seen the whole history, it waits until every member has applied as much and still knows none.
+    /// </remarks>
+    public bool MayProposeHistory(NodeStatus status)
+    {
+        if (History != 0 || status.History != 0 || !status.IsLeader)
+            return false;
+        var (allAgree, anyIsOlder) = (true, false);
+        foreach (var member in status.Members)
+        {
+            if (member.Id == _opened.Self)
+                continue;
+            var wasHeard = _heard.TryGetValue(member.Id, out var applied);
+            anyIsOlder |= wasHeard && applied is null;
+            allAgree &= applied >= _opened.LogEnd;
+        }
+
+        // A founder's first log is not empty, that of a member that joins is.
+        var hasSeenAll = !_opened.HasHadLeader && _opened.LogEnd > LogIndex.Zero;
+        return !anyIsOlder && (hasSeenAll || allAgree);
+    }
+
+    private static Introduction Begin(OpenedData opened, Prng prng)
+    {
+        var own = new Introduction { Member = opened.Self.Value, Directory = NewId(prng), RestoredAt = opened.RestoredAt.Value };
+        foreach (var member in opened.RestoredMembers)
+        {
+            if (member != opened.Self)
+                own.Others.Add(new Acquaintance { Member = member.Value, IsRestoredToo = true });
+        }
+
+        return own;
+    }
+
+    /// <summary>
+    /// The peer knows this member with another directory. True if this one is the mistake. A restore is made on purpose, and a cluster
+    /// that has begun again with other members must not be stopped by a leftover of the old one.
+    /// </summary>
+    private bool MustGiveWay(Introduction peer) =>
+        (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
+
+    private bool IsOfAnotherRestore(Introduction peer, Acquaintance? known, Acquaintance? ofUs)
+    {
+        var shouldBeAlike = known is { IsRestoredToo: true } || ofUs is { IsRestoredToo: true };
+        return (shouldBeAlike && peer.RestoredAt != _own.RestoredAt) || (peer.RestoredAt != 0 && IsAnother(known, peer.Directory));
+    }
+
+    /// <summary>Raft follows a leader that it does not know yet. But that may be a member which the cluster before the restore had added.</summary>
+    private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
+        _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
+
+    private void Learn(Introduction peer, NodeStatus status)
+    {
+        if (Find(peer, _own.Member) is { IsListed: true })
+            LearnHistory(peer.History);
+        Learn(new Acquaintance { Member = peer.Member, Directory = peer.Directory, Applied = peer.Applied, Run = peer.Run }, status);
+        foreach (var other in peer.Others)
+            Learn(other, status);
+    }
+
+    private void LearnHistory(ulong history)
+    {
+        if (History != 0 || history == 0)
+            return;
+        _own.History = history;
+        LastNewId = ++Changes;
+    }
+
+    private void Learn(Acquaintance news, NodeStatus status)
+    {
+        if (news.Directory == 0 || news.Member == _own.Member || !HasRoomFor(news.Member, status))
+            return;
+        var known = FindOrAdd(_own, news.Member);
+        if (known.Directory == 0)
+        {
+            known.Directory = news.Directory;
+            LastNewId = ++Changes;
+        }
+
+        if (known.Directory != news.Directory || news.Applied <= known.Applied)
+            return;
+        (known.Applied, known.Run) = (news.Applied, news.Run);
+        Changes++;
+    }
+
+    /// <summary>If the table is full, forgets the oldest entry that is not a member.</summary>
+    private bool HasRoomFor(ulong member, NodeStatus status)
+    {
+        if (_own.Others.Count < OthersMax || Find(_own, member) is not null)
+            return true;
+        foreach (var known in _own.Others)
+        {
+            if (IsRemoved(status, known.Member) || (IsListed(status, member) && !IsListed(status, known.Member)))
+                return _own.Others.Remove(known);
+        }
+
+        return false;
+    }
+
+    private ulong LogEnd(NodeStatus status) => LogIndex.Max(_opened.LogEnd, status.AppliedIndex).Value;
+
+    private static bool IsAnother(Acquaintance? known, ulong directory) => known is { Directory: not 0 } && known.Directory != directory;
+
+    private static Acquaintance FindOrAdd(Introduction introduction, ulong member)
+    {
+        if (Find(introduction, member) is { } found)
+            return found;
+        introduction.Others.Add(new Acquaintance { Member = member });
+        return introduction.Others[^1];
+    }
+
+    private static Acquaintance? Find(Introduction introduction, ulong member)
+    {
+        foreach (var other in introduction.Others)
+        {
+            if (other.Member == member)
+                return other;
+        }
+
+        return null;
+    }
+
+    private static bool IsListed(NodeStatus status, ulong member)
+    {
+        foreach (var listed in status.Members)
+        {
+            if (listed.Id.Value == member)
+                return true;
+        }
+
+        return false;
+    }
+
+    private static bool IsRemoved(NodeStatus status, ulong member)
+    {
+        foreach (var removed in status.RemovedMembers)
+        {
+            if (removed.Value == member)
+                return true;
+        }
+
+        return false;
+    }
+}
+
+/// <summary>Whether a member may listen to a peer, or why not.</summary>
+public enum PeerVerdict
+{
+    Admitted = 0,
+
+    /// <summary>The peer does not list this joining member yet. It may try again.</summary>
+    NotYet,
+
+    /// <summary>One of the two was restored, founded again, or forced into a new cluster. Neither can tell which the operator wants.</summary>
+    OtherHistory,
+
+    /// <summary>--force-new-cluster has removed the peer from this history.</summary>
+    Removed,
+
+    /// <summary>The peer's member has run with another data directory.</summary>
+    DirectoryIsNew,
+
+    /// <summary>The peer's log lacks entries that its member had applied.</summary>
+    DirectoryIsOld,
+
+    /// <summary>The peer knows this member with another data directory. This member must stop.</summary>
+    OwnDirectoryIsNew,
+
+    /// <summary>The peer knows that this member had applied entries that its log lacks. This member must stop.</summary>
+    OwnDirectoryIsOld,
+}

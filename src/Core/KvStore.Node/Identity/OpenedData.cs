@@ -1,0 +1,53 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>What a start found in the data directory, before the member took part in its cluster.</summary>
+public sealed record OpenedData
+{
+    public required MemberId Self { get; init; }
+
+    /// <summary>The last entry of the log.</summary>
+    public LogIndex LogEnd { get; init; }
+
+    /// <summary>True if this start created the log.</summary>
+    public bool IsNew { get; init; }
+
+    /// <summary>True if the log has an entry of an elected leader, and not only what founding or restoring wrote.</summary>
+    public bool HasHadLeader { get; init; }
+
+    /// <summary>True if this start begins a history with this member alone, by founding, restoring or --force-new-cluster.</summary>
+    public bool BeginsAlone { get; init; }
+
+    /// <summary>True if --force-new-cluster has just removed other members.</summary>
+    public bool WasForced { get; init; }
+
+    /// <summary>The revision of a restored snapshot that no leader has added anything to. Otherwise zero.</summary>
+    public Revision RestoredAt { get; init; }
+
+    /// <summary>The members of the restored cluster, if <see cref="RestoredAt"/> is set.</summary>
+    public IReadOnlyList<MemberId> RestoredMembers { get; init; } = [];
+
+    internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan)
+    {
+        var raft = restored.Raft;
+        var (end, term) = raft.Entries is [.., var last] ? (last.Index, last.Term) : (raft.Start.Index, raft.Start.Term);
+        var hasHadLeader = term > FoundingLog.Term;
+        // Only a restore writes the cluster's ID into a store.
+        var isRestored = !hasHadLeader && restored.Applier.Cluster.Id != default;
+        var members = new List<MemberId>();
+        foreach (var member in isRestored ? restored.Applier.Cluster.Members.Members : [])
+            members.Add(member.Id);
+        return new OpenedData
+        {
+            Self = restored.Identity.Member,
+            LogEnd = end,
+            IsNew = restored.IsNew,
+            HasHadLeader = hasHadLeader,
+            BeginsAlone = restored.WasForced || members.Count == 1 || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
+            WasForced = restored.WasForced,
+            RestoredAt = isRestored ? restored.Store.Mvcc.Writer.Current : Revision.Zero,
+            RestoredMembers = members,
+        };
+    }
+}

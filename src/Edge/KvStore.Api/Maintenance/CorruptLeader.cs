@@ -1,0 +1,28 @@
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Moves the leadership away from a member that the CORRUPT alarm names. It sends no snapshots, so while it leads, no member could join
+/// or catch up from far behind. One caller at a time.
+/// </summary>
+public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
+{
+    private Task _transfer = Task.CompletedTask;
+
+    /// <summary>Call this once per tick. A transfer that fails is tried again.</summary>
+    public void OnTick()
+    {
+        var (status, applied) = (node.Status, node.Applied);
+        if (!status.IsLeader || !_transfer.IsCompleted || !applied.IsNamedCorrupt(status.Self))
+            return;
+        var successor = status.Peers
+            .Where(peer => peer is { IsLearner: false, RecentlyActive: true } && !applied.IsNamedCorrupt(peer.Member))
+            .OrderByDescending(peer => peer.Match.Value)
+            .Select(peer => peer.Member)
+            .FirstOrDefault();
+        if (successor != MemberId.None)
+            _transfer = calls.AskAsync(call: null, new NodeRequest.TransferLeadership(successor)).AsTask();
+    }
+}

@@ -1,0 +1,23 @@
+using KvStore.Grpc;
+using KvStore.Primitives;
+
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// Decides which peers this member listens to, after the transport has checked their IDs. Members send each other an introduction, which
+/// the transport does not read. A peer of an older release sends none. Any thread.
+/// </summary>
+public interface IPeerGate
+{
+    /// <summary>The introduction for a call, in printable ASCII.</summary>
+    string BriefIntroduction { get; }
+
+    /// <summary>The introduction for a stream or a probe, in printable ASCII.</summary>
+    string Introduce();
+
+    /// <summary>OK if a call may be answered. Never waits.</summary>
+    GrpcStatus Check(MemberId from, string? introduction);
+
+    /// <summary>OK if a stream or a probe is accepted. May wait for the disk.</summary>
+    ValueTask<GrpcStatus> AdmitAsync(MemberId from, string? introduction, CancellationToken cancellationToken);
+}

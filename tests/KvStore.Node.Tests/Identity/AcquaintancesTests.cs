@@ -1,0 +1,234 @@
+using KvStore.Primitives;
+using static KvStore.Node.PeerVerdict;
+using static KvStore.Node.Tests.KnowingMember;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>C8, C11: which processes may listen to each other. All clusters here have the same IDs, as if started with the same flags.</summary>
+public sealed class AcquaintancesTests
+{
+    private const ulong First = 0x1111;
+    private const ulong Second = 0x2222;
+
+    private readonly Prng _prng = new(1);
+
+    [Fact]
+    public void EmptiedMember_IsRefusedAndMustStop()
+    {
+        var members = Found(3, _prng);
+        Run(First, members);
+        var (restarted, emptied) = (members[0].Restart(), Found(3, _prng)[2]);
+        Both(restarted, emptied).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
+        restarted.Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status).Should().Be(DirectoryIsNew);
+        // Its disk was only not mounted.
+        Both(restarted, members[2].Restart()).Should().Be((Admitted, Admitted));
+    }
+
+    [Fact]
+    public void EmptiedMember_OfFive_IsRefusedByMembersThatNeverMetIt()
+    {
+        var members = Found(5, _prng);
+        Run(First, members[0], members[1], members[4]);
+        Run(First, members[0], members[2]);
+        var joined = Join(6, _prng, members);
+        joined.Meet(members[2]).Should().Be(Admitted);
+        var emptied = Found(5, _prng)[4];
+        (members[2].Meet(emptied), joined.Meet(emptied)).Should().Be((DirectoryIsNew, DirectoryIsNew));
+    }
+
+    [Fact]
+    public void AddedMember_ThatJoinsAgainWithoutItsData_IsRefused()
+    {
+        var members = Found(3, _prng);
+        Run(First, members);
+        Both(members[0], Join(4, _prng, members)).Should().Be((Admitted, Admitted));
+        Both(members[0], Join(4, _prng)).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
+    }
+
+    /// <summary>Its flags still describe a cluster of one, so it needs no vote to serve an empty one.</summary>
+    [Fact]
+    public void EmptiedFounder_OfAClusterThatHasGrown_MustStop()
+    {
+        var founder = Found(1, _prng)[0];
+        var joined = Join(2, _prng, founder);
+        Both(founder, joined).Should().Be((Admitted, Admitted));
+        joined.Known.History.Should().Be(founder.Known.History).And.NotBe(0);
+        Found(1, _prng)[0].Meet(joined).Should().Be(OwnDirectoryIsNew);
+    }
+
+    [Fact]
+    public void MajorityFoundedAgain_AndTheMemberWithTheData_StayApartAndRun()
+    {
+        var (old, again) = (Found(3, _prng), Found(3, _prng));
+        Run(First, old);
+        Run(Second, again[0], again[1]);
+        Both(again[0], old[2]).Should().Be((OtherHistory, OtherHistory));
+        old[2].Known.IsOutvoted(old[2].Status).Should().BeFalse();
+        old[2].Meet(again[1]);
+        (old[2].Known.IsOutvoted(old[2].Status), again[0].Known.IsOutvoted(again[0].Status)).Should().Be((true, false));
+    }
+
+    [Fact]
+    public void OlderCopy_IsRefusedAtEveryStart()
+    {
+        var members = Found(3, _prng);
+        members[2].Apply(100);
+        Run(First, members);
+        var copy = members[2].Restart(logEnd: 99);
+        Both(members[0].Restart(), copy).Should().Be((DirectoryIsOld, OwnDirectoryIsOld));
+        Both(members[0], copy.Restart(logEnd: 99)).Should().Be((DirectoryIsOld, OwnDirectoryIsOld));
+        Both(members[0], members[2].Restart(logEnd: 100)).Should().Be((Admitted, Admitted));
+    }
+
+    [Fact]
+    public void Introduction_ThatWasOvertaken_IsAdmitted()
+    {
+        var members = Found(3, _prng);
+        var early = members[2].Known.Introduce(members[2].Status);
+        members[2].Apply(100);
+        Run(First, members);
+        members[0].Known.Meet(members[2].Id, early, members[0].Status).Should().Be(Admitted);
+    }
+
+    [Fact]
+    public void CopyThatRunsBesideItsOriginal_DoesNotStopIt()
+    {
+        var members = Found(3, _prng);
+        Run(First, members);
+        members[2].Apply(100);
+        var copy = members[2].Restart();
+        copy.Apply(100);
+        members[0].Meet(copy);
+        Both(members[0], members[2]).Should().Be((Admitted, Admitted));
+    }
+
+    [Fact]
+    public void RestoredMember_AndOneOfTheOldCluster_StayApartAndRun()
+    {
+        var (old, upgraded, restored) = (Found(3, _prng), Upgrade(3, _prng), Restore(3, revision: 9, _prng));
+        Run(First, old);
+        Both(restored[0], old[2]).Should().Be((OtherHistory, OtherHistory));
+        Both(restored[0], upgraded[2]).Should().Be((OtherHistory, OtherHistory));
+        restored[0].MeetOlderRelease(old[2]).Should().Be(OtherHistory);
+        Run(Second, restored);
+        Both(restored[0], old[2]).Should().Be((OtherHistory, OtherHistory));
+        // It has gone back to the older release.
+        restored[0].MeetOlderRelease(restored[2]).Should().Be(Admitted);
+    }
+
+    [Fact]
+    public void RestoredMember_RefusesAMemberThatTheOldClusterHadAdded() =>
+        Restore(3, revision: 9, _prng)[0].Meet(Upgrade(4, _prng)[3]).Should().Be(OtherHistory);
+
+    [Fact]
+    public void RestoredMember_DoesNotHearOfARemovalInTheOldCluster()
+    {
+        var old = Found(3, _prng);
+        Run(First, old);
+        old[0].Remove(old[2]);
+        var restored = Restore(3, revision: 9, _prng);
+        Run(Second, restored);
+        old[0].Meet(restored[2]).Should().Be(OtherHistory);
+    }
+
+    [Fact]
+    public void MembersRestoredAtOtherRevisions_StayApart() =>
+        Both(Restore(3, revision: 9, _prng)[0], Restore(3, revision: 10, _prng)[1]).Should().Be((OtherHistory, OtherHistory));
+
+    [Fact]
+    public void SecondRestoreOfOneFile_AndAMemberOfTheFirst_StayApartAndRun()
+    {
+        var (first, second) = (Restore(3, revision: 9, _prng), Restore(3, revision: 9, _prng));
+        Run(First, first);
+        Both(second[0], first[2]).Should().Be((OtherHistory, OtherHistory));
+        Run(Second, second[0], second[1]);
+        Both(second[0], first[2]).Should().Be((OtherHistory, OtherHistory));
+    }
+
+    [Fact]
+    public void RestoredMember_ThatStartsLate_LearnsTheHistory()
+    {
+        var restored = Restore(3, revision: 9, _prng);
+        Run(First, restored[0], restored[1]);
+        Both(restored[0].Restart(), restored[2]).Should().Be((Admitted, Admitted));
+        restored[2].Known.History.Should().Be(First);
+    }
+
+    [Fact]
+    public void JoiningMember_DoesNotTakeTheHistoryOfALeftover()
+    {
+        var (old, restored) = (Found(3, _prng), Restore(3, revision: 9, _prng));
+        Run(First, old);
+        Run(Second, restored[0], restored[1]);
+        var joining = Join(4, _prng, restored[0], restored[1]);
+        Both(old[2], joining).Should().Be((Admitted, NotYet));
+        Both(restored[0], joining).Should().Be((Admitted, Admitted));
+        joining.Known.History.Should().Be(Second);
+        joining.Meet(old[2]).Should().Be(OtherHistory);
+    }
+
+    [Fact]
+    public void ForcedMember_SendsOldMembersAway_EvenOnesThatItDidNotKnow()
+    {
+        var old = Found(3, _prng);
+        old[0].Apply(100);
+        Run(First, old);
+        var unknown = Join(4, _prng, old[1], old[2]);
+        unknown.Meet(old[1]).Should().Be(Admitted);
+        var forced = old[0].Restart(logEnd: 90, isForced: true);
+        forced.Remove(old[1], old[2]);
+        forced.Known.History.Should().NotBe(First).And.NotBe(0);
+        (forced.Meet(old[1]), forced.Meet(unknown)).Should().Be((Removed, OtherHistory));
+    }
+
+    [Fact]
+    public void HistoryId_IsProposedByTheFirstLeader_UnlessAnOlderReleaseRuns()
+    {
+        var members = Found(3, _prng);
+        (members[0].Known.MayProposeHistory(members[0].Status), members[0].MayProposeAsLeader()).Should().Be((false, true));
+        members[0].MeetOlderRelease(members[1]);
+        members[0].MayProposeAsLeader().Should().BeFalse();
+    }
+
+    /// <summary>The leader ran an older release when the ID was applied, and the member that knows it is down or behind.</summary>
+    [Fact]
+    public void HistoryId_AfterAnUpgrade_IsProposedOnlyIfNoMemberCanKnowOne()
+    {
+        var members = Upgrade(3, _prng);
+        members[0].Meet(members[1]);
+        members[0].MayProposeAsLeader().Should().BeFalse();
+        members[2].Apply(49);
+        members[0].Meet(members[2]);
+        members[0].MayProposeAsLeader().Should().BeFalse();
+        members[2].Apply(50);
+        members[0].Meet(members[2]);
+        members[0].MayProposeAsLeader().Should().BeTrue();
+        members[2].Status = members[2].Status with { History = First };
+        members[0].Meet(members[2]);
+        (members[0].MayProposeAsLeader(), members[0].Known.History).Should().Be((false, First));
+    }
+
+    [Fact]
+    public void File_ThatOutlivedItsLog_IsNotUsed()
+    {
+        var stored = Found(3, _prng)[0].Known.ToStore();
+        var opened = new OpenedData { Self = new MemberId(stored.Member) };
+        new Acquaintances(stored, opened, _prng).ToStore().Directory.Should().Be(stored.Directory);
+        foreach (var other in new[] { opened with { IsNew = true }, opened with { Self = new MemberId(2) }, opened with { RestoredAt = new Revision(9) } })
+            new Acquaintances(stored, other, _prng).ToStore().Directory.Should().NotBe(stored.Directory);
+    }
+
+    [Fact]
+    public void Strangers_DoNotFillTheTable()
+    {
+        var members = Found(3, _prng);
+        for (var id = 100UL; id < 200; id++)
+            members[0].Meet(Join(id, _prng));
+        Run(First, members);
+        members[0].Known.ToStore().Others.Should().HaveCount(32);
+        members[0].Meet(Found(3, _prng)[2]).Should().Be(DirectoryIsNew);
+    }
+
+    /// <summary>What the left one says of the right one, and the reverse.</summary>
+    private static (PeerVerdict, PeerVerdict) Both(KnowingMember left, KnowingMember right) => (left.Meet(right), right.Meet(left));
+}

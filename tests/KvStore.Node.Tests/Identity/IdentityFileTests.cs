@@ -1,0 +1,53 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+using KvStore.Simulation;
+
+namespace KvStore.Node.Tests;
+
+public sealed class IdentityFileTests
+{
+    private static readonly Introduction Before = new() { Member = 1, Directory = 2 };
+    private static readonly Introduction After = new(Before) { History = 3, Others = { new Acquaintance { Member = 4, Directory = 5 } } };
+
+    [Fact]
+    public void Write_LossOfPowerAtAnyCall_LeavesTheOldOrTheNewFile()
+    {
+        for (var (nth, isWritten) = (1, false); !isWritten; nth++)
+        {
+            var (disk, file) = Written();
+            disk.FaultOnce(nth, DiskFault.CrashBefore);
+            isWritten = Record.Exception(() => file.Write(After)) is null;
+            disk.Kill();
+            disk.Faults = static (_, _) => DiskFault.None;
+            disk.LosePower(isWritten ? PowerLoss.LoseAll : PowerLoss.KeepSome);
+            file.Read().Should().BeOneOf(After, isWritten ? After : Before);
+        }
+    }
+
+    [Fact]
+    public void Read_AnyByteDamaged_IsRefused()
+    {
+        var (disk, file) = Written();
+        for (var offset = 0; offset < disk.ReadAll(file.Path).Length; offset++)
+        {
+            disk.Rot(file.Path, offset, 0);
+            Invoking(file.Read).Should().ThrowExactly<StorageException>().WithMessage("data/member/identity: the file is damaged*");
+            disk.MendRot();
+        }
+    }
+
+    private static (SimulatedDisk Disk, IdentityFile File) Written()
+    {
+        var disk = new SimulatedDisk(new Prng(1));
+        var options = new NodeOptions { DataDirectory = "data" };
+        disk.CreateDirectory("data");
+        disk.CreateDirectory(options.MemberDirectory);
+        disk.SyncDirectory("data");
+        disk.SyncDirectory("/");
+        var file = new IdentityFile(disk, options);
+        file.Read().Should().BeNull();
+        file.Write(Before);
+        return (disk, file);
+    }
+}

@@ -1,0 +1,93 @@
+using KvStore.Primitives;
+using KvStore.Protocol.Identities;
+using KvStore.StateMachine;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>A process as its <see cref="Acquaintances"/> see it: what its start found, and a status that the test sets.</summary>
+internal sealed class KnowingMember
+{
+    private readonly Prng _prng;
+
+    private KnowingMember(Introduction? stored, OpenedData opened, NodeStatus status, Prng prng)
+    {
+        _prng = prng;
+        Known = new Acquaintances(stored, opened, prng);
+        Status = status;
+    }
+
+    public Acquaintances Known { get; }
+
+    public NodeStatus Status { get; set; }
+
+    public MemberId Id => Status.Self;
+
+    public static KnowingMember[] Found(int count, Prng prng) =>
+        Begin(count, prng, self => new OpenedData { Self = self, IsNew = true, LogEnd = new LogIndex((ulong)count), BeginsAlone = count == 1 });
+
+    public static KnowingMember[] Restore(int count, long revision, Prng prng) => Begin(count, prng, self => new OpenedData
+    {
+        Self = self, LogEnd = new LogIndex((ulong)count), RestoredAt = new Revision(revision), RestoredMembers = [.. Ids(count)],
+    });
+
+    /// <summary>Members with the data of a release without the file.</summary>
+    public static KnowingMember[] Upgrade(int count, Prng prng) =>
+        Begin(count, prng, self => new OpenedData { Self = self, LogEnd = new LogIndex(50), HasHadLeader = true });
+
+    /// <summary>A new member, which the given ones list from now on.</summary>
+    public static KnowingMember Join(ulong id, Prng prng, params KnowingMember[] listing)
+    {
+        var self = new MemberId(id);
+        foreach (var member in listing)
+            member.Status = member.Status with { Members = [.. member.Status.Members, new Member { Id = self }] };
+        return new KnowingMember(null, new OpenedData { Self = self, IsNew = true }, new NodeStatus { Cluster = default, Self = self }, prng);
+    }
+
+    /// <summary>The members apply the ID of their history, and all meet.</summary>
+    public static void Run(ulong history, params KnowingMember[] members)
+    {
+        foreach (var member in members)
+            member.Status = member.Status with { History = history };
+        foreach (var member in members)
+        {
+            foreach (var other in members.Where(other => other != member))
+                member.Meet(other).Should().Be(PeerVerdict.Admitted);
+        }
+    }
+
+    public void Apply(ulong index) => Status = Status with { AppliedIndex = new LogIndex(index) };
+
+    public void Remove(params KnowingMember[] others) => Status = Status with
+    {
+        Members = [.. Status.Members.Where(member => others.All(other => other.Id != member.Id))],
+        RemovedMembers = [.. others.Select(other => other.Id)],
+    };
+
+    /// <summary>Another process on this directory, or on a copy whose log ends earlier. It has applied nothing yet.</summary>
+    public KnowingMember Restart(ulong? logEnd = null, bool isForced = false)
+    {
+        var opened = new OpenedData
+        {
+            Self = Id, LogEnd = new LogIndex(logEnd ?? Status.AppliedIndex.Value), HasHadLeader = true, WasForced = isForced, BeginsAlone = isForced,
+        };
+        return new KnowingMember(Known.ToStore(), opened, Status with { AppliedIndex = LogIndex.Zero, History = 0 }, _prng);
+    }
+
+    /// <summary>The other member connects to this one.</summary>
+    public PeerVerdict Meet(KnowingMember other) => Known.Meet(other.Id, other.Known.Introduce(other.Status), Status);
+
+    public PeerVerdict MeetOlderRelease(KnowingMember other) => Known.Meet(other.Id, peer: null, Status);
+
+    public bool MayProposeAsLeader() => Known.MayProposeHistory(Status with { Role = NodeRole.Leader });
+
+    private static IEnumerable<MemberId> Ids(int count) => Enumerable.Range(1, count).Select(static id => new MemberId((ulong)id));
+
+    private static KnowingMember[] Begin(int count, Prng prng, Func<MemberId, OpenedData> open) =>
+    [
+        .. Ids(count).Select(self => new KnowingMember(
+            null,
+            open(self),
+            new NodeStatus { Cluster = default, Self = self, AppliedIndex = open(self).LogEnd, Members = [.. Ids(count).Select(id => new Member { Id = id })] },
+            prng)),
+    ];
+}
