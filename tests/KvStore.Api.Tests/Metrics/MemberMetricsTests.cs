@@ -48,7 +48,7 @@ public sealed class MemberMetricsTests : IAsyncLifetime
 
         var time = new ManualTime();
         using var calls = new PendingCalls(new ApiOptions { Time = time });
-        var (write, read) = (calls.Begin(new RequestId(1), marked: null, isCommand: true), calls.Begin(new RequestId(2)));
+        var (write, read) = (calls.Begin(new RequestId(1), marked: null, isCommand: true).AsTask(), calls.Begin(new RequestId(2)).AsTask());
         time.Advance(TimeSpan.FromMinutes(1));
         calls.Expire();
         ((await write).Error, (await read).Error, calls.FailedCommands).Should().Be((Protocol.EtcdErrors.Timeout, Protocol.EtcdErrors.Timeout, 1L));

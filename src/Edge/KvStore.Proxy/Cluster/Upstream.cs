@@ -45,7 +45,7 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     {
         var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false);
         var counted = Take();
-        return new UpstreamCall(counted.Channel.OpenStream(path, call), options, () => GiveBack(counted));
+        return new UpstreamCall(counted.Channel.OpenStream(path, call, CancellationToken.None), options, () => GiveBack(counted));
     }
 
     /// <summary>New calls go to these endpoints. Open calls stay where they are.</summary>
