@@ -35,7 +35,7 @@ pack() {
 package() {
   local folder="$CACHE/artifacts" kinds=(archive bill)
   [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
-  if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the image: make them on Debian or Ubuntu"; fi
+  if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the images: make them on Debian or Ubuntu"; fi
   local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
   begin_release
   publish

@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Makes FOLDER/kvstore-VERSION.oci.tar, the image localhost/kvstore with the tags VERSION and latest. Needs no container engine and no root.
+# Makes two images in FOLDER, each with the tags VERSION and latest. Needs no container engine and no root.
 #
 #   make-image.sh PROGRAMS VERSION FOLDER
 #
-# The image has one layer: the programs, and the libraries of the system that they are for (target.sh). image.json has its settings.
+#   kvstore-VERSION.oci.tar       localhost/kvstore, with the settings in image.json
+#   kvstore-etcd-VERSION.oci.tar  localhost/kvstore-etcd, laid out as etcd's own images, with the settings in etcd-image.json
+#
+# Each has one layer: the programs, and the libraries of the system that they are for (target.sh).
 set -euo pipefail
 shopt -s inherit_errexit
 [ $# = 3 ] || { echo "usage: make-image.sh PROGRAMS VERSION FOLDER" >&2; exit 2; }
@@ -30,8 +33,6 @@ add_system() {
   awk 1 "$system"/usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
   ln -s /etc/ssl/certs/ca-certificates.crt "$root/usr/lib/ssl/cert.pem"
   ln -s /etc/ssl/certs "$root/usr/lib/ssl/certs"
-  printf '%s\n' root:x:0:0::/:/bin/sh "kvstore:x:$USER_ID:$USER_ID::/var/lib/kvstore:/bin/sh" >"$root/etc/passwd"
-  printf '%s\n' root:x:0: "kvstore:x:$USER_ID:" >"$root/etc/group"
   echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
   chmod 1777 "$root/tmp"
 }
@@ -43,11 +44,27 @@ add_programs() {
   ln -s /opt/kvstore/{kvstore,kvctl} "$root/usr/local/bin/"
 }
 
+pack_root() { tar -C "$root" --sort=name --numeric-owner --owner=0 --group=0 -cf "$work/layer" .; }
+
 # A new volume gets the owner of the folder that it covers, so that one folder belongs to the user.
-write_layer() {
-  tar -C "$root" --sort=name --numeric-owner --owner=0 --group=0 -cf "$work/layer" .
+write_own_layer() {
+  printf '%s\n' root:x:0:0::/:/bin/sh "kvstore:x:$USER_ID:$USER_ID::/var/lib/kvstore:/bin/sh" >"$root/etc/passwd"
+  printf '%s\n' root:x:0: "kvstore:x:$USER_ID:" >"$root/etc/group"
+  pack_root
   mkdir -m 700 "$root/var/lib/kvstore"
   tar -C "$root" --numeric-owner --owner=$USER_ID --group=$USER_ID -rf "$work/layer" ./var/lib/kvstore
+  rmdir "$root/var/lib/kvstore"
+}
+
+# The users and folders are those of etcd's image, because manifests and compose files name them.
+write_etcd_layer() {
+  printf '%s\n' root:x:0:0::/:/bin/sh nonroot:x:65532:65532::/:/bin/sh nobody:x:65534:65534::/:/bin/sh >"$root/etc/passwd"
+  printf '%s\n' root:x:0: nonroot:x:65532: nobody:x:65534: >"$root/etc/group"
+  mkdir "$root"/var/{etcd,lib/etcd}
+  ln -s /opt/kvstore/kvstore "$root/usr/local/bin/etcd"
+  ln -s /opt/kvstore/kvctl "$root/usr/local/bin/etcdctl"
+  ln -s /opt/kvstore/kvctl "$root/usr/local/bin/etcdutl"
+  pack_root
 }
 
 digest() { sha256sum "$1" | cut -d' ' -f1; }
@@ -62,26 +79,30 @@ blob() {
 }
 
 # An OCI layout with Docker's media types, because OCI's have no health check. Engines that do not accept this read manifest.json.
-write_layout() {
-  local layer config manifest type=application/vnd.docker.distribution.manifest.v2+json
+# $1 = the name of the image, $2 = the file with its settings
+write_image() {
+  local name=$1 settings=$2 layer config manifest type=application/vnd.docker.distribution.manifest.v2+json
+  rm -rf "$image"
   mkdir -p "$image/blobs/sha256"
   layer=$(gzip -n <"$work/layer" | blob application/vnd.docker.image.rootfs.diff.tar.gzip)
   config=$(jq -c --arg version "$version" --arg architecture "$(debian_architecture)" --arg layer "$(digest "$work/layer")" '
     (now | todate) as $created
     | {$created, $architecture, os: "linux", config: (.Labels["org.opencontainers.image.version"] = $version),
-       rootfs: {type: "layers", diff_ids: ["sha256:\($layer)"]}, history: [{$created, created_by: "make-image.sh"}]}' "$here/image.json" |
+       rootfs: {type: "layers", diff_ids: ["sha256:\($layer)"]}, history: [{$created, created_by: "make-image.sh"}]}' "$here/$settings" |
     blob application/vnd.docker.container.image.v1+json)
   manifest=$(jq -sc --arg type $type '{schemaVersion: 2, mediaType: $type, config: .[0], layers: .[1:]}' <<<"$config $layer" | blob $type)
 
   echo '{"imageLayoutVersion":"1.0.0"}' >"$image/oci-layout"
-  jq -c --arg version "$version" '{schemaVersion: 2, manifests: ["localhost/kvstore:\($version, "latest")" as $name
+  jq -c --arg image "$name" --arg version "$version" '{schemaVersion: 2, manifests: ["localhost/\($image):\($version, "latest")" as $name
     | .annotations = {"io.containerd.image.name": $name, "org.opencontainers.image.ref.name": $name}]}' <<<"$manifest" >"$image/index.json"
-  jq -sc --arg version "$version" 'map("blobs/" + (.digest | sub(":"; "/")))
-    | [{Config: .[0], Layers: .[1:], RepoTags: ["localhost/kvstore:\($version, "latest")"]}]' <<<"$config $layer" >"$image/manifest.json"
+  jq -sc --arg image "$name" --arg version "$version" 'map("blobs/" + (.digest | sub(":"; "/")))
+    | [{Config: .[0], Layers: .[1:], RepoTags: ["localhost/\($image):\($version, "latest")"]}]' <<<"$config $layer" >"$image/manifest.json"
+  tar -C "$image" --owner=0 --group=0 -cf "$folder/$name-$version$suffix.oci.tar" oci-layout index.json manifest.json blobs
 }
 
 add_system
 add_programs
-write_layer
-write_layout
-tar -C "$image" --owner=0 --group=0 -cf "$folder/kvstore-$version$suffix.oci.tar" oci-layout index.json manifest.json blobs
+write_own_layer
+write_image kvstore image.json
+write_etcd_layer
+write_image kvstore-etcd etcd-image.json

@@ -22,6 +22,11 @@ for name in kvstore kvctl; do
   ln -s "../lib/kvstore/$name" "$tree/bin/$name"
   "$root/deploy/package/make-man-page.sh" "$programs/$name" "$version" | gzip -9n >"$tree/share/man/man1/$name.1.gz"
 done
+# Not in bin, where they would collide with an etcd that is still installed.
+mkdir "$tree/lib/kvstore/as-etcd"
+ln -s ../kvstore "$tree/lib/kvstore/as-etcd/etcd"
+ln -s ../kvctl "$tree/lib/kvstore/as-etcd/etcdctl"
+ln -s ../kvctl "$tree/lib/kvstore/as-etcd/etcdutl"
 install "$root/deploy/backup/backup.sh" "$root/deploy/certs/make-certs.sh" "$tree/share/kvstore/"
 
 sed -E "s|^ExecStart=[^ ]*|ExecStart=$prefix/bin/kvstore|; s|file:///usr/share|file://$prefix/share|" \

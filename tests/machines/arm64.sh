@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the programs of the archive, the Debian package and the image for arm64 under qemu-user. They get only the libraries of the image.
+# Runs the programs of the archive, the Debian package and the images for arm64 under qemu-user. They get only the libraries of the image.
 # Each member takes a put over mutual TLS, is killed, and must have the key after a restart. `./build.sh test-arm64` calls this.
 #
 #   arm64.sh FOLDER
@@ -22,15 +22,28 @@ fail() { echo "arm64.sh: $*" >&2; [ ! -e log ] || tail -20 log >&2; exit 1; }
 expect() { [ "$2" = "$3" ] || fail "$1 is '$2', not '$3'"; }
 
 unpack() {
-  mkdir archive layout image
+  mkdir archive layout image etcd-layout etcd-image
   tar -xzf "$release"/kvstore-*-linux-arm64.tar.gz -C archive --strip-components 1
   dpkg-deb --extract "$release"/kvstore_*_arm64.deb deb
   expect "the package's architecture" "$(dpkg-deb --field "$release"/kvstore_*_arm64.deb Architecture)" arm64
-  tar -xf "$release"/kvstore-*-arm64.oci.tar -C layout
+  tar -xf "$release"/kvstore-[0-9]*-arm64.oci.tar -C layout
   tar -xzf "layout/$(jq -r '.[0].Layers[0]' layout/manifest.json)" -C image
   expect "the image's architecture" "$(jq -r .architecture "layout/$(jq -r '.[0].Config' layout/manifest.json)")" arm64
   expect "the output of the image's shell" "$("${emulator[@]}" image/bin/sh -c 'echo runs')" runs
   expect "the file that the image's ls finds" "$("${emulator[@]}" image/bin/ls layout/index.json)" layout/index.json
+}
+
+# The links of the image are absolute, so they are followed here, inside its folder.
+check_etcd_names() {
+  local name file
+  tar -xf "$release"/kvstore-etcd-*-arm64.oci.tar -C etcd-layout
+  tar -xzf "etcd-layout/$(jq -r '.[0].Layers[0]' etcd-layout/manifest.json)" -C etcd-image
+  expect "the etcd image's architecture" "$(jq -r .architecture "etcd-layout/$(jq -r '.[0].Config' etcd-layout/manifest.json)")" arm64
+  for name in etcd etcdctl etcdutl; do
+    file=etcd-image$(readlink "etcd-image/usr/local/bin/$name")
+    cmp "$file" "archive/lib/kvstore/as-etcd/$name" && cmp "$file" "deb/usr/lib/kvstore/as-etcd/$name" || fail "$name differs between the files"
+  done
+  expect "the first line of etcd --version" "$("${emulator[@]}" archive/lib/kvstore/as-etcd/etcd --version | sed -n 1p)" "etcd Version: 3.7.1"
 }
 
 # Sockets in the test's own folder need no free port.
@@ -63,6 +76,7 @@ kvctl() {
 
 (cd "$release" && sha256sum --quiet --check SHA256SUMS)
 unpack
+check_etcd_names
 "$make_certs" certs ca
 "$make_certs" certs member member localhost
 "$make_certs" certs client root

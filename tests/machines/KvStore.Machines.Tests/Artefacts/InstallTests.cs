@@ -25,6 +25,10 @@ public sealed class InstallTests
         (await machine.ShellAsync($". {share}/bash-completion/completions/kvctl; complete -p kvctl")).Should().Contain("-F ");
         (await machine.ShellAsync("kvstore --version; kvctl version")).Should()
             .Contain($"KvStore Version: {Release.Version}\n").And.Contain($"kvctl version: {Release.Version}\n");
+        var asEtcd = share.Replace("/share", "/lib/kvstore/as-etcd", StringComparison.Ordinal);
+        (await machine.ShellAsync(ShellText.EtcdVersions(asEtcd))).Should().Match(ShellText.EtcdVersionsPattern);
+        (await machine.ShellAsync($"{asEtcd}/etcdctl get a")).Should().Be("a\nb\n");
+        (await machine.ShellAsync("command -v etcd || echo none")).Should().Be("none\n", "an etcd that is installed stays in use");
     }
 
     [Fact]

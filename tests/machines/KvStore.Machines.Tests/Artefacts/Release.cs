@@ -7,13 +7,18 @@ internal static class Release
 {
     public const string LatestImage = "localhost/kvstore:latest";
 
-    private static readonly Lazy<Task<string>> Loading = new(() => Podman.CommandAsync("load", "--input", FileOf("*.oci.tar")));
+    private static readonly Lazy<Task<string>> Loading = new(() => Podman.CommandAsync("load", "--input", FileOf($"kvstore-{Version}.oci.tar")));
+
+    private static readonly Lazy<Task<string>> LoadingEtcd = new(() => Podman.CommandAsync("load", "--input", FileOf($"kvstore-etcd-{Version}.oci.tar")));
 
     public static string Folder { get; } = Path.Combine(Checkout.Root, "artifacts");
 
     public static string Version => Path.GetFileName(FileOf("*.deb")).Split('_')[1];
 
     public static string Image => "localhost/kvstore:" + Version;
+
+    /// <summary>The image that stands in for etcd's.</summary>
+    public static string EtcdImage => "localhost/kvstore-etcd:" + Version;
 
     /// <summary>The option that shows a container the files in /release.</summary>
     public static string Mount => $"--volume={Folder}:/release:ro";
@@ -25,4 +30,6 @@ internal static class Release
     public static string FileOf(string pattern) => Directory.EnumerateFiles(Folder, pattern).Single();
 
     public static Task LoadImageAsync() => Loading.Value;
+
+    public static Task LoadEtcdImageAsync() => LoadingEtcd.Value;
 }

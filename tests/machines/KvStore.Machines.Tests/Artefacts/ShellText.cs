@@ -8,6 +8,11 @@ internal static class ShellText
 {
     public const string PutAndGetOutput = "OK\na\nb\n";
 
+    public const string EtcdVersionsPattern = "etcd Version: 3.7.1\n*etcdctl version: 3.7.1\nAPI version: 3.7\netcdutl version: 3.7.1\nAPI version: 3.7\n";
+
+    /// <summary>Prints <see cref="EtcdVersionsPattern"/>, if the folder has the programs under etcd's names.</summary>
+    public static string EtcdVersions(string folder) => $"{folder}/etcd --version; {folder}/etcdctl version; {folder}/etcdutl version";
+
     /// <summary>Repeats a command until it succeeds. The last attempt shows its errors.</summary>
     public static string Until(string command) =>
         $"n=0; until {{ {command}; }} >/dev/null 2>&1; do n=$((n + 1)); [ $n -lt 120 ] || {{ {command}; exit 1; }}; sleep 1; done";
