@@ -168,14 +168,13 @@ public sealed class ProxyCommandTests(Members members)
     [InlineData("--key-file=a", "--cert-file and --key-file must both*")]
     [InlineData("--trusted-ca-file=a", "--trusted-ca-file needs*")]
     [InlineData("--tls-max-version=1", "unexpected TLS version*")]
-    [InlineData("--listen-cipher-suites=a", "unexpected TLS cipher suite*")]
-    [InlineData("--experimental-leasing-prefix=a", "--experimental-leasing-prefix is not supported*")]
     public void InvalidFlag_IsRefused(string flag, string error) =>
         Invoking(() => new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, [flag]))).Should().Throw<ConfigurationException>().WithMessage(error);
 
     [Theory]
     [InlineData("--enable-pprof"), InlineData("--permit-without-stream"), InlineData("--insecure-discovery"), InlineData("--data-dir=a")]
     [InlineData("--client-crl-file=a"), InlineData("--tls-min-version=TLS1.3"), InlineData("--dial-keepalive-timeout=1s")]
+    [InlineData("--listen-cipher-suites=a"), InlineData("--experimental-leasing-prefix=a")]
     public void FlagWithoutEffect_IsWarnedOf(string flag)
     {
         var line = new ProxyCommandLine(GrpcProxyFlags.Flags, [flag]);
@@ -184,6 +183,31 @@ public sealed class ProxyCommandTests(Members members)
 
         line.Warnings.Should().ContainSingle().Which.Should().StartWith($"{flag.Split('=')[0]} has no effect");
     }
+
+    [Fact]
+    public void UnknownCipherSuite_WithTls_IsRefused() =>
+        Invoking(() => new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, ["--auto-tls", "--listen-cipher-suites=a"])))
+            .Should().Throw<ConfigurationException>().WithMessage("unexpected TLS cipher suite*");
+
+    [Theory]
+    [InlineData("gateway", "--trusted-ca-file=missing")]
+    [InlineData("grpc-proxy", "--resolver-ttl=-1")]
+    public async Task Command_AmongItsFlags_StartsAsInEtcd(string command, string unusedFlag)
+    {
+        var address = FreeAddress();
+        using var proxy = ChildProcess.Start(Checkout.Server, [command, "--endpoints", FreeAddress(), unusedFlag, "start", "stray", "--listen-addr=" + address]);
+
+        await UntilAsync(() => Task.FromResult(proxy.HasExited || proxy.Errors.Contains(address, StringComparison.Ordinal)));
+
+        proxy.HasExited.Should().BeFalse(proxy.Errors);
+        proxy.Errors.Should().Contain("ignoring the argument").And.Contain("stray");
+    }
+
+    [Theory]
+    [InlineData("stop", "unknown command \"stop\"")]
+    [InlineData("--insecure-discovery", "the command is missing")]
+    public async Task Command_OtherThanStart_IsRefused(string word, string error) =>
+        (await ChildProcess.RunAsync(Checkout.Server, ["gateway", word])).Should().Be(new ProcessResult(1, "", $"{error}; run `kvstore gateway start`\n"));
 
     [Fact]
     public async Task ConnectionFlags_ReachTheirOptions()

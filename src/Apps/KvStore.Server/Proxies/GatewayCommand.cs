@@ -18,14 +18,17 @@ internal sealed class GatewayCommand : IProxyCommand
     {
         _line = line;
         _addresses = new ProxyAddresses(line, Addresses, usesTls: false);
-        line.WarnUnless(_addresses.UsesDns && !line.Get(Addresses.InsecureDiscovery), "without --discovery-srv, or with --insecure-discovery", TrustedCaFile);
+        line.WarnUnless(VerifiesEndpoints, "without --discovery-srv, or with --insecure-discovery", TrustedCaFile);
     }
 
     public ServerOptions Hosting { get; } = ProxyProcess.ReadAsMember([]);
 
+    private bool VerifiesEndpoints => _addresses.UsesDns && !_line.Get(Addresses.InsecureDiscovery);
+
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop)
     {
-        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(TrustedCaFile), logger, stop).ConfigureAwait(false);
+        var caFile = VerifiesEndpoints ? _line.FileOf(TrustedCaFile) : null;
+        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, caFile, logger, stop).ConfigureAwait(false);
         if (targets.Find(static target => target.Endpoint.SocketPath is not null) is { } unix)
             throw new StartException($"the endpoint {unix.Endpoint.Text} is a unix socket; give a host and a port");
         var gateway = new TcpGateway(new TcpGatewayOptions

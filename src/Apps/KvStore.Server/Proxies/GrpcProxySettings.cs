@@ -20,9 +20,9 @@ internal static class GrpcProxySettings
     public static void Check(ProxyCommandLine line)
     {
         var registers = line.Get(ResolverPrefix).Length > 0;
-        if (registers && line.Get(ResolverTtl) is < 1 or > TtlSecondsMax)
+        if (registers && line.Get(ResolverTtl) < 1)
             throw new ConfigurationException($"invalid resolver-ttl {line.Get(ResolverTtl)}; --resolver-prefix needs --resolver-ttl of 1 second or more");
-        if (!registers && line.Get(ResolverTtl) != 0)
+        if (!registers && line.Get(ResolverTtl) > 0)
             throw new ConfigurationException("invalid resolver-prefix \"\"");
         if (registers && line.Get(AdvertiseClientUrl).Length == 0)
             throw new ConfigurationException("invalid advertise-client-url \"\"");
@@ -48,9 +48,12 @@ internal static class GrpcProxySettings
         line.WarnUnless(line.FileOf(TrustedCaFile) is not null, "without --trusted-ca-file", ClientCrlFile);
 
         var values = Clients.Flags.Where(flag => line.IsSet(flag) || flag == DataDir).ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
+        if (!usesTls)
+            values.Remove("cipher-suites");
         values["listen-client-urls"] = values["advertise-client-urls"] = $"{(usesTls ? "https" : "http")}://{listen}";
         values["log-level"] = line.Get(Debug) ? "debug" : "info";
         var hosting = ProxyProcess.ReadAsMember(values);
+        line.Warnings.AddRange(hosting.Warnings.Where(static warning => warning.StartsWith("--cipher-suites", StringComparison.Ordinal)));
         var folder = Path.Combine(hosting.DataDirectory, "fixtures", "proxy");
         return hosting with
         {
@@ -79,7 +82,7 @@ internal static class GrpcProxySettings
         Namespace = line.Get(Namespace),
         AdvertisedUrl = line.Get(AdvertiseClientUrl),
         ResolverPrefix = line.Get(ResolverPrefix),
-        ResolverTtlSeconds = line.Get(ResolverTtl),
+        ResolverTtlSeconds = Math.Clamp(line.Get(ResolverTtl), 0, TtlSecondsMax),
         SyncInterval = line.Get(SyncInterval),
         OrdersReads = line.Get(Ordering),
     };

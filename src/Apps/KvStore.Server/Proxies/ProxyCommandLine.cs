@@ -3,7 +3,7 @@ using System.CommandLine;
 namespace KvStore.Server;
 
 /// <summary>
-/// The flags after `gateway start` or `grpc-proxy start`. etcd reads these by other rules than a member's: a flag has two dashes, a repeated
+/// The words after `gateway` or `grpc-proxy`. etcd reads these by other rules than a member's: a flag has two dashes, a repeated
 /// list grows, and environment variables do not count.
 /// </summary>
 internal sealed class ProxyCommandLine
@@ -12,29 +12,43 @@ internal sealed class ProxyCommandLine
     private readonly FlagSet _flags;
     private readonly ParseResult _parsed;
 
-    /// <exception cref="ConfigurationException">A flag is unknown, has an invalid value, or is not supported.</exception>
+    /// <exception cref="ConfigurationException">A flag is unknown or has an invalid value.</exception>
     public ProxyCommandLine(FlagSet flags, IEnumerable<string> arguments)
     {
         _flags = flags;
         var words = new Queue<string>(arguments);
         while (words.TryDequeue(out var word))
         {
+            if (word == "--")
+            {
+                Words.AddRange(words);
+                break;
+            }
+
+            if (word is not ['-', _, ..])
+            {
+                Words.Add(word);
+                continue;
+            }
+
             var parts = word.Split('=', 2);
             var flag = flags.All.FirstOrDefault(known => known.Option.Name == parts[0])
-                ?? throw new ConfigurationException(word.StartsWith('-') ? $"unknown flag: {parts[0]}" : $"unexpected argument \"{word}\"");
+                ?? throw new ConfigurationException($"unknown flag: {parts[0]}");
             var value = parts.Length == 2 ? parts[1]
                 : flag is ServerFlag<bool> ? "true"
                 : words.TryDequeue(out var next) ? next : throw new ConfigurationException($"flag needs an argument: {word}");
             _values[flag.Name] = flag is ServerFlag<string[]> && IsSet(flag) ? $"{TextOf(flag)},{value}" : value;
             if (flags.Parse([new(flag.Name, value)]).Errors.Count > 0)
                 throw Invalid(flag, FlagValue.NoValue);
-            if (flag.Effect == FlagEffect.Refused && value != flag.Default)
-                throw new ConfigurationException($"--{flag.Name} is not supported: {flag.Note}");
         }
 
         _parsed = flags.Parse(_values);
         Warnings = [.. Given.Where(static flag => flag.Effect == FlagEffect.Inert).Select(static flag => $"--{flag.Name} has no effect: {flag.Note}")];
+        Warnings.AddRange(Words.Skip(1).Select(static word => $"ignoring the argument \"{word}\"; write a value as --flag=value, and a list with commas"));
     }
+
+    /// <summary>The words that are not flags. The first is the command, which may stand anywhere among the flags.</summary>
+    public List<string> Words { get; } = [];
 
     public List<string> Warnings { get; }
 

@@ -37,7 +37,7 @@ internal static class GrpcProxyFlags
     public static readonly ServerFlag<string> ResolverPrefix = General.Text("resolver-prefix", "", "Register the proxy under this key prefix. The member list shows all proxies with the same prefix.");
     public static readonly ServerFlag<long> ResolverTtl = General.Int("resolver-ttl", "0", "Time to live of the registration, in seconds.");
     public static readonly ServerFlag<bool> Ordering = General.Bool("experimental-serializable-ordering", "false", "Never answer a serializable read with a lower revision than an earlier read or write.");
-    public static readonly ServerFlag<string> LeasingPrefix = General.Text("experimental-leasing-prefix", "", "Prefix for the ownership of keys.", refused: "linearizable reads always go to a member; remove the flag");
+    public static readonly ServerFlag<string> LeasingPrefix = General.Text("experimental-leasing-prefix", "", "Prefix for the ownership of keys.", inert: "linearizable reads always go to a member");
 
     private static readonly FlagGroup Members = Flags.Group("Connections to members");
     public static readonly ServerFlag<string> CaCert = Members.Text("cacert", "", "CA file (PEM) to verify members. Empty: the system's CAs.");

@@ -23,9 +23,9 @@ internal static class ProxyProcess
 
     public static async Task<int> RunAsync(string name, string[] words, ProcessStop stop)
     {
-        if (words[0] != "start")
-            throw new ConfigurationException($"unknown command \"{words[0]}\"; run `kvstore {name} start`");
-        var line = new ProxyCommandLine(FlagsOf(name), words[1..]);
+        var line = new ProxyCommandLine(FlagsOf(name), words);
+        if (line.Words is not ["start", ..])
+            throw new ConfigurationException($"{(line.Words is [var other, ..] ? $"unknown command \"{other}\"" : "the command is missing")}; run `kvstore {name} start`");
         IProxyCommand command = name == Gateway ? new GatewayCommand(line) : new GrpcProxyCommand(line);
         var logger = stop.OpenLog(command.Hosting);
         foreach (var warning in line.Warnings)
