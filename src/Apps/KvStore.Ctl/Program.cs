@@ -11,6 +11,7 @@ internal static class Program
 
     public static async Task<int> Main(string[] arguments)
     {
+        ProcessVariables.EnsureHome();
         ProcessSignals.IgnoreHarmless();
         using var interruption = new Interruption();
         // With Latin1, one char is one byte (GoText). Byte-order mark detection is off, because a value may begin with such bytes.

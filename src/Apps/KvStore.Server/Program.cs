@@ -8,6 +8,8 @@ internal static class Program
 {
     public static async Task<int> Main(string[] arguments)
     {
+        ProcessVariables.EnsureHome();
+        ProcessVariables.ForgetTerminal();
         ProcessSignals.Prepare();
         using var stop = new ProcessStop();
         OpenFiles.RaiseLimit();

@@ -51,6 +51,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
     internal PeerEvents Events { get; }
 
+    internal Func<MemberId, bool> IsLeaving { get; private set; } = static _ => false;
+
     internal IPeerInbox? Inbox => Volatile.Read(ref _inbox);
 
     /// <summary>Starts to deliver frames and connects to the known peers. Before that, peers are refused because the member is starting.</summary>
@@ -63,6 +65,12 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
                 link.Start();
         }
     }
+
+    /// <summary>
+    /// Refuses new streams of removed members that are still known here, so that one that restarts never reports a connection. Their open
+    /// streams and their calls go on until <see cref="RemovePeer"/>. Call this before <see cref="Start"/>.
+    /// </summary>
+    public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;
 
     /// <summary>Adds the methods between members to the peer listener's table. That listener must not share its middleware with clients.</summary>
     public void Register(GrpcServiceTable table) => table.MapGrpcService([PeerMethods.Call, PeerMethods.Probe], () => [_receiver.Bind()]);

@@ -65,6 +65,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
             refusal = new GrpcStatus(StatusCode.InvalidArgument, "unknown peer channel");
         if (refusal.IsOK && transport.Inbox is null)
             refusal = new GrpcStatus(StatusCode.Unavailable, "the member is starting");
+        if (refusal.IsOK && transport.IsLeaving(handshake.From))
+            refusal = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
         if (!refusal.IsOK)
         {
             Refuse(http, refusal);

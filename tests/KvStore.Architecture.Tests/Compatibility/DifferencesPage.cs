@@ -32,6 +32,10 @@ internal static class DifferencesPage
     {
         page.Heading("## What differs on purpose");
         AppendRows(page, RowTable.Read("differences.txt"));
+        page.Heading("### Where the start is stricter");
+        page.Line("KvStore starts with other settings that etcd starts with, and logs a warning if they have no effect or are unsafe.");
+        page.Line("");
+        AppendRows(page, RowTable.Read("stricter.txt"));
         page.Heading("### Rare cases");
         AppendRows(page, RowTable.Read("rare-differences.txt"));
         page.Line("");

@@ -52,7 +52,8 @@ public sealed class MirrorTests
             // As a shell says it of etcdctl, which dies of the signal.
             (mirror.ExitCode, mirror.Output, mirror.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", $"mirrored up to revision {revision}; continue with --rev {revision + 1}\n"));
             await PutAsync(source, Enumerable.Range(290, 20).Select(each => Key(each)), "new");
-            words = [.. words, "--rev", (revision + 1).ToString(CultureInfo.InvariantCulture)];
+            // 0 means no limit, as in etcdctl.
+            words = [.. words, "--max-txn-ops=0", "--rev", (revision + 1).ToString(CultureInfo.InvariantCulture)];
         }
 
         using (ChildProcess.Start(Checkout.Ctl, words))

@@ -16,14 +16,14 @@ public sealed partial class OsFileSystemTests : IDisposable
     {
         var path = _folder.Combine("data");
         Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute | UnixFileMode.GroupRead);
-        OsFileSystem.PrepareDataDirectory(path).Should().BeTrue();
+        OsFileSystem.PrepareDataDirectory(path).Should().Be(DirectoryAccess.Closed);
         File.GetUnixFileMode(path).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        OsFileSystem.PrepareDataDirectory(path).Should().BeFalse();
+        OsFileSystem.PrepareDataDirectory(path).Should().Be(DirectoryAccess.Private);
     }
 
-    /// <summary>CVE-2020-15113: a user who cannot close a directory does not run on it. Only root can act as a second user.</summary>
+    /// <summary>CVE-2020-15113: a user who cannot close a directory learns that it stays open. Only root can act as a second user.</summary>
     [Fact]
-    public void PrepareDataDirectory_OfAnotherUser_Refused()
+    public void PrepareDataDirectory_OfAnotherUser_IsReportedAsOpen()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess && OperatingSystem.IsLinux(), "needs root on Linux");
         const uint Nobody = 65534;
@@ -32,17 +32,18 @@ public sealed partial class OsFileSystemTests : IDisposable
         File.SetUnixFileMode(_folder.Path, Open);
         File.SetUnixFileMode(path, Open);
         Exception? refusal = null;
+        var access = DirectoryAccess.Private;
         var other = new Thread(() =>
         {
             var own = SetFileUser(Nobody);
-            refusal = Record.Exception(() => OsFileSystem.PrepareDataDirectory(path));
+            refusal = Record.Exception(() => access = OsFileSystem.PrepareDataDirectory(path));
             _ = SetFileUser(own);
         });
 
         other.Start();
         other.Join();
 
-        refusal.Should().BeOfType<StorageException>().Which.Message.Should().Be($"the data directory {path} belongs to another user");
+        (refusal, access).Should().Be((null, DirectoryAccess.Open));
         File.GetUnixFileMode(path).Should().Be(Open);
     }
 

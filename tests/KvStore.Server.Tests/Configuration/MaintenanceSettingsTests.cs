@@ -11,6 +11,8 @@ public sealed class MaintenanceSettingsTests
     [InlineData("periodic", "1h30m", 5400, 0)]
     [InlineData("revision", "1000", 0, 1000)]
     [InlineData("revision", "0", 0, 0)]
+    [InlineData("revision", "5m", 0, 300_000_000_000)]
+    [InlineData("periodic", "+2", 7200, 0)]
     public void Retention_IsReadAsByEtcd(string mode, string retention, long seconds, long revisions)
     {
         var settings = Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}");
@@ -25,7 +27,7 @@ public sealed class MaintenanceSettingsTests
     [InlineData("periodic", "soon")]
     [InlineData("periodic", "99999999999999")]
     [InlineData("revision", "-5")]
-    [InlineData("revision", "10m")]
+    [InlineData("revision", "-10m")]
     public void Retention_ThatMeansNothing_IsRefused(string mode, string retention)
     {
         var refused = Invoking(() => Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}")).Should().ThrowExactly<ConfigurationException>().Which;

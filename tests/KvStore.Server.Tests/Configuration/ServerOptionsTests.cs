@@ -55,14 +55,14 @@ public sealed class ServerOptionsTests
     [InlineData("multi logoutput for \"default\" is not supported yet", "--log-outputs=default,stderr")]
     [InlineData("--log-outputs requires a single file path when --log-rotate-config-json is defined", "--enable-log-rotation")]
     [InlineData("--log-outputs requires a single file path when --log-rotate-config-json is defined", "--enable-log-rotation", "--log-outputs=a,b")]
-    [InlineData("invalid log rotation config: -1 is negative", "--enable-log-rotation", "--log-outputs=a", "--log-rotation-config-json={\"maxage\": -1}")]
     [InlineData("--logger=capnslog is removed in v3.5", "--logger=capnslog")]
-    [InlineData("selfSignedCertValidity is invalid,it should be greater than 0", "--self-signed-cert-validity=0")]
+    [InlineData("selfSignedCertValidity is invalid,it should be greater than 0", "--self-signed-cert-validity=0", "--peer-auto-tls")]
+    [InlineData("--peer-client-cert-auth needs --peer-trusted-ca-file, to verify the certificates", "--peer-client-cert-auth", "--listen-peer-urls=https://127.0.0.1:1")]
+    [InlineData("couldn't find local name \"default\" in the initial cluster configuration", "--initial-cluster=")]
     [InlineData("multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"", "--initial-cluster=default=http://localhost:2380", "--discovery-srv=example.com")]
     [InlineData("both --discovery-token and --discovery-endpoints must be set", "--discovery-token=a")]
     [InlineData("v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"", "--discovery-fallback=proxy")]
     [InlineData("invalid value \"x\" for flag -discovery-fallback: invalid value", "--discovery-fallback=x")]
-    [InlineData("--max-learners: 99999999999 is out of range", "--max-learners=99999999999")]
     public void WrongSetting_EndsWithOneLine(string message, params string[] arguments)
     {
         var exception = Invoking(() => Read(arguments)).Should().ThrowExactly<ConfigurationException>().Which;

@@ -153,10 +153,12 @@ public sealed class TypedValueTests
     [InlineData("discovery-request-timeout")]
     [InlineData("discovery-keepalive-time")]
     [InlineData("discovery-keepalive-timeout")]
-    public void DurationOfDiscovery_BelowZero_IsRefused(string flag)
+    public void DurationOfDiscovery_BelowZero_IsTheDefault(string flag)
     {
-        var refusal = Invoking(() => Read(["--discovery-token=t", "--discovery-endpoints=127.0.0.1:1", $"--{flag}=-5s"])).Should().ThrowExactly<ConfigurationException>().Which;
-        refusal.Message.Should().Be($"invalid value \"-5s\" for flag -{flag}: it is negative");
+        string[] arguments = ["--discovery-token=t", "--discovery-endpoints=127.0.0.1:1"];
+        var options = Read([.. arguments, $"--{flag}=-5s"]);
+        options.Discovery.Should().BeEquivalentTo(Read(arguments).Discovery);
+        options.Warnings.Should().ContainSingle().Which.Should().StartWith($"--{flag}=-5s is negative; using ");
     }
 
     [Fact]

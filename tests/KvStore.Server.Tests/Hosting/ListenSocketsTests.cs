@@ -16,4 +16,16 @@ public sealed class ListenSocketsTests
         using var other = sockets.Take(any);
         other.LocalEndPoint.Should().NotBe(one.LocalEndPoint);
     }
+
+    [Fact]
+    public void SharedPort_MayBeBoundTwiceByOneMember()
+    {
+        using var sockets = new ListenSockets(sharesPorts: true);
+        var address = new IPEndPoint(IPAddress.Loopback, Testing.FreePorts.Take(1)[0]);
+        sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", $"http://{address}")]);
+        sockets.Bind("listen-metrics-urls", [ServerUrl.Parse("listen-metrics-urls", $"http://{address}")]);
+        using var one = sockets.Take(address);
+        using var other = sockets.Take(address);
+        other.LocalEndPoint.Should().Be(one.LocalEndPoint);
+    }
 }

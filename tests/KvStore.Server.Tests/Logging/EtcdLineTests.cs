@@ -31,6 +31,21 @@ public sealed class EtcdLineTests : ILogEventSink
             "lost TCP streaming connection with remote peer channel=\"Log\" error=\"EOF\" remote-peer-id=\"b\"");
     }
 
+    /// <summary>The start script of a widely used image waits for these lines, and then replaces the member's data.</summary>
+    [Fact]
+    public void Peers_WithOtherIds()
+    {
+        using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
+        var events = PeerLog.Events(logger, new PeerMetrics(), static () => { });
+        events.OnRefused!(null, new MemberId(0xb), "member ID mismatch: sent to c, this is a");
+        events.OnRefusedByPeer!(new MemberId(0xb), new Grpc.GrpcStatus(Grpc.StatusCode.FailedPrecondition, "cluster ID mismatch: remote 1, local 2"));
+        _lines.Should().Contain(
+        [
+            "ignored streaming request; ID mismatch remote-peer-id-from=\"b\"",
+            "request sent was ignored by remote peer due to cluster ID mismatch error=\"cluster ID mismatch\" remote-peer-id=\"b\"",
+        ]);
+    }
+
     [Fact]
     public void Peer_WithSeveralStreams_BecomesActiveAndInactiveOnce()
     {

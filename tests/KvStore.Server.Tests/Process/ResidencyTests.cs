@@ -6,19 +6,15 @@ namespace KvStore.Server.Tests;
 /// <summary>--memory-mlock, --memory-bytes and --warning-unary-request-duration on a running member.</summary>
 public sealed class ResidencyTests
 {
-    /// <summary>Where the limit of locked memory allows it, memory is locked; elsewhere the start says what to raise.</summary>
+    /// <summary>StartAsInEtcdTests has the case of a limit that is too low.</summary>
     [Fact]
-    public async Task MemoryLock_IsTaken_OrItsRefusalEndsTheStart()
+    public async Task MemoryLock_WithinTheLimit_IsTaken()
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--memory-mlock");
         member.Start();
-        if (await Record.ExceptionAsync(() => member.UntilReadyAsync()) is not null)
-        {
-            member.Process.ExitCode.Should().Be(1);
-            member.Process.Errors.Should().Contain("--memory-mlock: cannot lock the memory: ");
-            Assert.Skip("this user may not lock enough memory; the refusal was right");
-        }
+        await member.UntilReadyAsync();
+        Assert.SkipWhen(member.Process.Errors.Contains("cannot lock the memory", StringComparison.Ordinal), "this user may not lock enough memory");
 
         var status = await File.ReadAllLinesAsync(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/status"));
         var locked = status.Single(line => line.StartsWith("VmLck:", StringComparison.Ordinal)).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1];

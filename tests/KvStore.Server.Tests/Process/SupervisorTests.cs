@@ -33,7 +33,7 @@ public sealed class SupervisorTests
         var words = string.Join(' ', plain.Arguments.Select(word => $"'{word}'"));
         // script gives its command a terminal of its own and copies what appears there. A shell that runs the tests in the background has its
         // children ignore SIGINT; an interactive shell does not.
-        using var terminal = ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT {Checkout.Server} {words}", "/dev/null"]);
+        using var terminal = ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT TERM=xterm {Checkout.Server} {words}", "/dev/null"]);
         using var timeout = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         while (!terminal.Output.Contains("ready to serve client requests", StringComparison.Ordinal))
@@ -44,7 +44,7 @@ public sealed class SupervisorTests
         await terminal.Input.FlushAsync();
         await terminal.WaitForExitAsync(Patience);
         terminal.ExitCode.Should().Be(0);
-        terminal.Output.Should().Contain("closed the member");
+        terminal.Output.Should().Contain("closed the member").And.StartWith("{").And.NotContain("\e");
     }
 
     [Fact]

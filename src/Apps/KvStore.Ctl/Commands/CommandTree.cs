@@ -34,7 +34,8 @@ internal static class CommandTree
         {
             Subcommands =
             {
-                OfflineDefragCommand.Definition, HashKvCommand.Definition, HelpCommand.Definition, MigrateCommand.Definition, SnapshotCommands.Group, VersionCommand.Definition,
+                CompletionCommands.Group, OfflineDefragCommand.Definition, HashKvCommand.Definition, HelpCommand.Definition,
+                MigrateCommand.Definition, SnapshotCommands.Group, VersionCommand.Definition,
             },
         };
     }

@@ -72,11 +72,14 @@ internal static class MakeMirrorCommand
         var isBare = flags.GetValue<bool>("--no-dest-prefix");
         if (isBare && destination.Length > 0)
             throw new CtlException(ExitCode.BadArguments, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
-        if (flags.GetValue<long>("--max-txn-ops") is < 1 or > int.MaxValue)
-            throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be from 1 to {int.MaxValue}, not {flags.GetValue<long>("--max-txn-ops")}");
+        var operations = flags.GetValue<long>("--max-txn-ops");
+        if (operations < 0)
+            throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be 0 or more, not {operations}");
+        // As in etcdctl, 0 means no limit.
+        var operationsMax = operations is 0 or > int.MaxValue ? int.MaxValue : (int)operations;
         // With --rev but neither flag, etcdctl removes the prefix. KvStore keeps the names of the keys, as without --rev.
         var renamed = isBare || destination.Length > 0 ? destination : prefix;
-        return new MirrorPlan(GoText.ToBytes(prefix), GoText.ToBytes(renamed), flags.GetValue<long>("--rev"), (int)flags.GetValue<long>("--max-txn-ops"));
+        return new MirrorPlan(GoText.ToBytes(prefix), GoText.ToBytes(renamed), flags.GetValue<long>("--rev"), operationsMax);
     }
 
     private static KvClientOptions DestinationOf(Invocation call)

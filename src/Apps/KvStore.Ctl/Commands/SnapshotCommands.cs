@@ -6,12 +6,12 @@ internal static class SnapshotCommands
     {
         Subcommands =
         {
-            new CtlCommand("restore", "Restores a snapshot of KvStore or etcd to the data directory of a new cluster", "<filename> --data-dir {output dir}")
+            new CtlCommand("restore", "Restores a snapshot of KvStore or etcd to the data directory of a new cluster", "<filename> [--data-dir {output dir}]")
             {
                 Flags = () =>
                 [
                     Flag.Unsigned("--bump-revision", "0", "How much to increase the latest revision after restore"),
-                    Flag.Text("--data-dir", "", "Path to the output data directory"),
+                    Flag.Text("--data-dir", "", "Path to the output data directory (NAME.etcd if none given)"),
                     .. FoundingFlags.All,
                     Flag.Unsigned("--initial-memory-map-size", "10737418240", "Has no effect: KvStore uses RocksDB, not bbolt"),
                     Flag.Boolean("--mark-compacted", "Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)"),

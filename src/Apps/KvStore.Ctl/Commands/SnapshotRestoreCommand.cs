@@ -16,8 +16,6 @@ internal static class SnapshotRestoreCommand
         var bump = flags.GetValue<long>("--bump-revision");
         if (bump < 0 || bump > 0 != flags.GetValue<bool>("--mark-compacted"))
             throw new CtlException(ExitCode.BadArguments, "--mark-compacted required if --revision-bump > 0");
-        if (flags.GetRequiredValue<string>("--data-dir").Length == 0)
-            throw new CtlException(ExitCode.Error, "required flag(s) \"data-dir\" not set") { UsageOf = call.Command };
         var plan = await FoundingFlags.PlanAsync(flags, call.Stopping).ConfigureAwait(false);
         var options = Directories(flags);
         try
@@ -28,13 +26,14 @@ internal static class SnapshotRestoreCommand
                 Volatile.Write(ref opened, file);
                 if (!flags.GetValue<bool>("--skip-hash-check"))
                     source.CheckSum();
-                OsFileSystem.PrepareDataDirectory(options.DataDirectory);
+                if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
+                    call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", GoText.ToShown(DataDirectoryOf(flags))));
                 return SnapshotRestore.Run(
                     new OsFileSystem(), new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, source, plan, options, bump);
             }));
             var revision = await call.Progress
                 .WhileAsync(restoring, () => $"{GoNumbers.Size((ulong)(Volatile.Read(ref opened)?.BytesRead ?? 0))} read").ConfigureAwait(false);
-            call.Errors.Write($"restored snapshot {call.Arguments[0]} at revision {revision} to {flags.GetRequiredValue<string>("--data-dir")}: member {plan.Self} of cluster {plan.Cluster}\n");
+            call.Errors.Write($"restored snapshot {call.Arguments[0]} at revision {revision} to {DataDirectoryOf(flags)}: member {plan.Self} of cluster {plan.Cluster}\n");
         }
         catch (CtlException)
         {
@@ -44,9 +43,13 @@ internal static class SnapshotRestoreCommand
         }
     }
 
+    /// <summary>The default is the server's.</summary>
+    private static string DataDirectoryOf(ParseResult flags) =>
+        flags.GetRequiredValue<string>("--data-dir") is { Length: > 0 } given ? given : flags.GetRequiredValue<string>("--name") + ".etcd";
+
     private static NodeOptions Directories(ParseResult flags)
     {
-        var data = flags.GetRequiredValue<string>("--data-dir");
+        var data = DataDirectoryOf(flags);
         var log = flags.GetRequiredValue<string>("--wal-dir");
         if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
             throw new CtlException(ExitCode.Error, $"data-dir {GoText.Quote(data)} not empty or could not be read");

@@ -47,9 +47,11 @@ internal sealed record AuthSettings
             PasswordBytesMin = (int)Math.Min(settings.Get(AuthPasswordBytesMinFlag), int.MaxValue),
         };
         var (kind, parameters) = Split(settings.Get(AuthTokenFlag));
+        if (kind.Length == 0)
+            settings.Warn("--auth-token is empty; using simple tokens");
         return kind switch
         {
-            "simple" => common,
+            "simple" or "" => common,
             "jwt" => Signed(common, FilesOf(parameters)) with { SignedLifetime = LifetimeOf(parameters) },
             _ => throw new ConfigurationException(Invalid),
         };

@@ -133,7 +133,9 @@ internal sealed class ConfigFile
         }
         else if (ConfigFileKeys.Meant(key) is { } meant)
         {
-            throw Refusal(line, $"unknown key {written}; did you mean {meant}?");
+            if (!ConfigFileKeys.MayBeLost(meant))
+                throw Refusal(line, $"unknown key {written}; did you mean {meant}?");
+            _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {written} is unknown; ignoring it (line {line}); did you mean {meant}?"));
         }
         else
         {

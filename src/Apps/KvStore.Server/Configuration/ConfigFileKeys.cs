@@ -41,6 +41,9 @@ internal static class ConfigFileKeys
         return _former.Contains(path) || ServerOptions.Flags.Find(path) is not null ? null : _all.FirstOrDefault(key => IsSlip(typed, Letters(key)));
     }
 
+    /// <summary>True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.</summary>
+    public static bool MayBeLost(string key) => _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
+
     /// <summary>How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.</summary>
     public static string? Place(string path)
     {

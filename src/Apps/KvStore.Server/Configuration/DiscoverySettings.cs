@@ -31,7 +31,7 @@ internal sealed record DiscoverySettings
     /// <summary>Null without --discovery-endpoints.</summary>
     public static DiscoverySettings? Read(Settings settings)
     {
-        if (!settings.IsSet(DiscoveryEndpointsFlag))
+        if (!settings.HasValue(DiscoveryEndpointsFlag))
             return null;
         var tls = ReadTls(settings);
         var (user, password) = ReadUser(settings);
@@ -49,8 +49,14 @@ internal sealed record DiscoverySettings
         };
     }
 
-    private static TimeSpan ReadTime(Settings settings, ServerFlag<TimeSpan> flag) =>
-        settings.Get(flag) is var time && time >= TimeSpan.Zero ? time : throw settings.Invalid(flag, "it is negative");
+    private static TimeSpan ReadTime(Settings settings, ServerFlag<TimeSpan> flag)
+    {
+        var time = settings.Get(flag);
+        if (time >= TimeSpan.Zero)
+            return time;
+        settings.Warn($"--{flag.Name}={settings.TextOf(flag)} is negative; using {flag.Default}");
+        return FlagValue.Duration(flag.Default).Value;
+    }
 
     private static string ReadEndpoint(string endpoint)
     {

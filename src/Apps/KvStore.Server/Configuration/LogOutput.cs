@@ -30,11 +30,20 @@ internal static class LogOutput
                 throw new ConfigurationException($"unknown logger option \"{other}\"") { Setting = "logger" };
         }
 
-        var outputs = settings.Get(LogOutputsFlag).Distinct(StringComparer.Ordinal).ToArray();
+        var outputs = settings.Get(LogOutputsFlag).Select(Plain).Distinct(StringComparer.Ordinal).ToArray();
         if (outputs.Length > 1 && outputs.Contains(Default))
             throw new ConfigurationException("multi logoutput for \"default\" is not supported yet") { Setting = "log-outputs" };
         return outputs.Length == 0 ? [Default] : outputs;
     }
+
+    /// <summary>etcd's logger also takes the URL of a file. The standard streams must not be opened again, because lines would overwrite each other.</summary>
+    private static string Plain(string output) => output switch
+    {
+        "/dev/stdout" => StandardOutput,
+        "/dev/stderr" => StandardError,
+        _ when output.StartsWith("file://", StringComparison.Ordinal) && Uri.TryCreate(output, UriKind.Absolute, out var url) => url.LocalPath,
+        _ => output,
+    };
 }
 
 /// <summary>When to start a new log file, and how long to keep the old ones (--log-rotation-config-json).</summary>
@@ -42,6 +51,9 @@ internal sealed record LogRotation
 {
     private const int MegabytesDefault = 100;
     private const int MegabytesMax = 1 << 20;
+
+    /// <summary>A hundred years. Much more cannot be subtracted from a date.</summary>
+    private const int AgeDaysLimit = 36_500;
 
     /// <summary>Maximum size of a file.</summary>
     public long FileBytesMax { get; init; } = MegabytesDefault * 1024L * 1024;
@@ -63,12 +75,15 @@ internal sealed record LogRotation
     {
         if (!settings.Get(EnableLogRotationFlag))
             return null;
-        if (outputs.Count != 1 || !LogOutput.IsFile(outputs[0]))
+        var files = outputs.Count(LogOutput.IsFile);
+        if (files > 1 || settings.Get(LogOutputsFlag) is [] or [LogOutput.Default or LogOutput.StandardError or LogOutput.StandardOutput])
             throw new ConfigurationException("--log-outputs requires a single file path when --log-rotate-config-json is defined");
+        if (files == 0)
+            settings.Warn("--enable-log-rotation has no effect, because --log-outputs names no file");
         try
         {
             using var json = JsonDocument.Parse(settings.Get(LogRotationConfigJsonFlag));
-            return Read(json.RootElement);
+            return Read(json.RootElement, settings);
         }
         catch (JsonException exception)
         {
@@ -80,17 +95,17 @@ internal sealed record LogRotation
         }
     }
 
-    private static LogRotation Read(JsonElement json)
+    private static LogRotation Read(JsonElement json, Settings settings)
     {
         var rotation = new LogRotation();
-        foreach (var property in json.EnumerateObject())
+        foreach (var property in json.EnumerateObject().Where(static property => property.Value.ValueKind != JsonValueKind.Null))
         {
             var value = property.Value;
             rotation = property.Name.ToLowerInvariant() switch
             {
-                "maxsize" => rotation with { FileBytesMax = Megabytes(value.GetInt32()) * 1024 * 1024 },
-                "maxage" => rotation with { AgeDaysMax = NotNegative(value.GetInt32()) },
-                "maxbackups" => rotation with { BackupsMax = NotNegative(value.GetInt32()) },
+                "maxsize" => rotation with { FileBytesMax = Megabytes(Count(property, settings)) * 1024 * 1024 },
+                "maxage" => rotation with { AgeDaysMax = Math.Min(Count(property, settings), AgeDaysLimit) },
+                "maxbackups" => rotation with { BackupsMax = Count(property, settings) },
                 "localtime" => rotation with { UsesLocalTime = value.GetBoolean() },
                 "compress" => rotation with { Compresses = value.GetBoolean() },
                 _ => rotation,
@@ -100,7 +115,13 @@ internal sealed record LogRotation
         return rotation;
     }
 
-    private static long Megabytes(int value) => NotNegative(value) is 0 ? MegabytesDefault : Math.Min(value, MegabytesMax);
+    private static long Megabytes(int value) => value is 0 ? MegabytesDefault : Math.Min(value, MegabytesMax);
 
-    private static int NotNegative(int value) => value >= 0 ? value : throw new FormatException($"{value} is negative");
+    private static int Count(JsonProperty property, Settings settings)
+    {
+        var value = property.Value.GetInt64();
+        if (value < 0)
+            settings.Warn($"--log-rotation-config-json: {property.Name} is negative; using 0");
+        return (int)Math.Clamp(value, 0, int.MaxValue);
+    }
 }

@@ -64,11 +64,26 @@ internal sealed record MaintenanceSettings
 
     private static TimeSpan Longer(TimeSpan interval) => interval < _intervalMin ? _intervalMin : interval;
 
-    private static long ReadRevisions(Settings settings) =>
-        TryReadNumber(settings.WordOrDefault(AutoCompactionRetentionFlag), out var revisions) ? revisions : throw Refused(settings);
+    /// <summary>As in etcd, a time counts as the number of its nanoseconds.</summary>
+    private static long ReadRevisions(Settings settings)
+    {
+        var text = settings.WordOrDefault(AutoCompactionRetentionFlag);
+        if (TryReadNumber(text, out var revisions))
+            return revisions;
+        if (!GoDuration.TryParse(text, out var time) || time < TimeSpan.Zero)
+            throw Refused(settings);
+        revisions = Math.Min(time.Ticks, long.MaxValue / TimeSpan.NanosecondsPerTick) * TimeSpan.NanosecondsPerTick;
+        if (revisions > 0)
+        {
+            settings.Warn(string.Create(
+                CultureInfo.InvariantCulture, $"--auto-compaction-retention={text} keeps {revisions} revisions in revision mode; for a time, set --auto-compaction-mode=periodic"));
+        }
+
+        return revisions;
+    }
 
     private static bool TryReadNumber(string text, out long number) =>
-        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);
+        long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number) && number >= 0;
 
     private static ConfigurationException Refused(Settings settings) =>
         new($"error parsing CompactionRetention: \"{settings.Get(AutoCompactionRetentionFlag)}\" is not valid with --auto-compaction-mode={settings.Get(AutoCompactionModeFlag)}") { Setting = "auto-compaction-retention" };

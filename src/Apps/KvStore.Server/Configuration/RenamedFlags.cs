@@ -37,6 +37,7 @@ internal static class RenamedFlags
     {
         "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval", "config", "force", "max-result-buffer",
         "max-retry-attempts", "peer-heartbeat-interval", "peer-election-timeout", "retry-interval", "snapshot", "v", "vv",
+        "test.coverprofile", "test.outputdir",
         "enable-v2", "experimental-enable-v2v3",
         "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout", "proxy-write-timeout", "proxy-read-timeout",
     };

@@ -2,7 +2,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Finds the flags of a command line by the rules of Go's flag package, which System.CommandLine does not support. A flag has one dash or two. Its value
-/// follows `=` or is the next word; a boolean without a value is true. The last of repeated flags wins. Reading stops at the first word that is not a flag.
+/// follows `=` or is the next word; a boolean without a value is true. Reading stops at the first word that is not a flag.
 /// <see cref="Settings"/> reads the values later, together with variables or a file.
 /// </summary>
 internal static class ServerCommandLine
@@ -54,10 +54,18 @@ internal static class ServerCommandLine
             if (flag is null)
                 legacy.Add(name);
             else
-                values[name] = Checked(flag, name, value);
+                values[name] = Combine(flag, values.GetValueOrDefault(name), Checked(flag, name, value));
         }
 
         return new CommandLineResult(CommandLineAction.Serve, values, legacy);
+    }
+
+    /// <summary>As in etcd, the last of repeated flags wins, but feature gates add up, and an empty list of URLs changes nothing.</summary>
+    private static string Combine(ServerFlag flag, string? earlier, string value)
+    {
+        if (flag == ServerOptions.FeatureGatesFlag && earlier is not null)
+            return $"{earlier},{value}";
+        return value.Length == 0 && flag.Name.EndsWith("-urls", StringComparison.Ordinal) ? earlier ?? flag.Default : value;
     }
 
     // Other values are checked when they are used, with the same error texts.

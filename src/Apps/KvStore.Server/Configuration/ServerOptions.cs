@@ -22,6 +22,10 @@ internal sealed record ServerOptions(Settings Settings)
     private static readonly FlagGroup Auditing = Flags.Group("Audit trail");
     private static readonly FlagGroup Limits = Flags.Group("Storage and limits");
 
+    /// <summary>True for the flags of logging, limits and timing.</summary>
+    public static bool IsTuning(ServerFlag flag) =>
+        Logging.Flags.Contains(flag) || Limits.Flags.Contains(flag) || flag == HeartbeatIntervalFlag || flag == ElectionTimeoutFlag;
+
     public static readonly ServerFlag<string> NameFlag = Member.Text("name", "default", "Human-readable name of this member.");
     public required string Name { get; init; }
 
@@ -221,7 +225,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>True: --log-format=console. False: JSON.</summary>
     public required bool LogsForPeople { get; init; }
 
-    public static readonly ServerFlag<bool> EnableLogRotationFlag = Logging.Bool("enable-log-rotation", "false", "Rotate the log file when it reaches its maximum size (--log-rotation-config-json). Needs exactly one file in --log-outputs.");
+    public static readonly ServerFlag<bool> EnableLogRotationFlag = Logging.Bool("enable-log-rotation", "false", "Rotate the log file when it reaches its maximum size (--log-rotation-config-json). Needs one file in --log-outputs; stdout and stderr may stand beside it.");
     public static readonly ServerFlag<string> LogRotationConfigJsonFlag = Logging.Text("log-rotation-config-json", """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}""", "Maximum size (megabytes) of a log file, and maximum age (days) and number of the old ones. For age and number, 0 means no maximum.");
     /// <summary>Null: a log file has no maximum size.</summary>
     public required LogRotation? LogRotation { get; init; }

@@ -36,7 +36,11 @@ internal static class ServerOptionsReader
         CheckFormerChoices(settings);
         var advertisePeer = ReadAdvertised(settings, InitialAdvertisePeerUrlsFlag, ListenPeerUrlsFlag);
         var walDirectory = ReadDirectory(settings, WalDirFlag);
-        var cluster = ReadClusterOfNewMember(settings, name, advertisePeer, walDirectory ?? Path.Combine(dataDirectory, "member", "wal"));
+        var joins = ReadJoins(settings);
+        var hasLog = HasLog(walDirectory ?? Path.Combine(dataDirectory, "member", "wal"));
+        var cluster = ReadClusterOfNewMember(settings, name, advertisePeer, joins, hasLog);
+        if (joins && !hasLog)
+            advertisePeer = UrlsOfJoiningMember(settings, name, cluster[name], advertisePeer);
         // As in etcd, this applies only to flags and variables. A file without the key means the default.
         if (settings.ConfigFilePath is null && settings.IsSet(ListenClientUrlsFlag) && !settings.IsSet(AdvertiseClientUrlsFlag))
             throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
@@ -62,15 +66,8 @@ internal static class ServerOptionsReader
             DiscoveryDomain = settings.Get(DiscoverySrvFlag) is { Length: > 0 } domain ? new SrvDomain(domain, settings.Get(DiscoverySrvNameFlag)) : null,
             Discovery = DiscoverySettings.Read(settings),
             // The discovery token is unique for each cluster at the service.
-            InitialClusterToken = settings.Get(settings.IsSet(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag),
-            JoinsExistingCluster = settings.Word(InitialClusterStateFlag) switch
-            {
-                "new" => false,
-                "existing" => true,
-                var other => throw (settings.ConfigFilePath is null
-                    ? settings.Invalid(InitialClusterStateFlag, "invalid value")
-                    : new ConfigurationException($"unexpected clusterState \"{other}\"") { Setting = "initial-cluster-state" }),
-            },
+            InitialClusterToken = settings.Get(settings.HasValue(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag),
+            JoinsExistingCluster = joins,
             HeartbeatInterval = heartbeat,
             ElectionTimeout = election,
             LearnersMax = ReadCount(settings, MaxLearnersFlag),
@@ -90,20 +87,20 @@ internal static class ServerOptionsReader
             WatchProgressInterval = progress == TimeSpan.Zero ? DefaultProgressInterval
                 : progress < ProgressIntervalMin ? ProgressIntervalMin : progress,
             Tracing = TracingSettings.Read(settings),
-            MeasuresCalls = ReadChoice(settings, MetricsFlag, "basic", "extensive") == "extensive",
+            MeasuresCalls = ReadMeasuresCalls(settings),
             Top = TopSettings.Read(settings),
             ClientTls = clientTls,
             PeerTls = peerTls,
-            PeerClientTls = settings.IsSet(PeerClientCertFileFlag)
+            PeerClientTls = settings.HasValue(PeerClientCertFileFlag)
                 ? peerTls with { Certificate = settings.Get(PeerClientCertFileFlag), Key = settings.Get(PeerClientKeyFileFlag) }
                 : peerTls,
             TlsMinVersion = minVersion,
             TlsMaxVersion = maxVersion,
-            CipherSuites = CipherSuites.Read(settings.Get(CipherSuitesFlag)),
-            SelfSignedYears = TlsReader.ReadSelfSignedYears(settings),
+            CipherSuites = CipherSuites.Read(settings.Get(CipherSuitesFlag), settings.Warn),
+            SelfSignedYears = TlsReader.ReadSelfSignedYears(settings, isUsed: clientTls.IsSelfSigned || peerTls.IsSelfSigned),
             Auth = AuthSettings.Read(settings),
             Maintenance = MaintenanceSettings.Read(settings),
-            LogLevel = ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
+            LogLevel = settings.Word(LogLevelFlag) == "warning" ? "warn" : ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
             LogsForPeople = ReadChoice(settings, LogFormatFlag, "json", "console") == "console",
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
@@ -140,33 +137,65 @@ internal static class ServerOptionsReader
         return (TimeSpan.FromMilliseconds(heartbeat), TimeSpan.FromMilliseconds(election));
     }
 
+    /// <summary>A directory that cannot be read is reported when the log is opened.</summary>
+    private static bool HasLog(string walDirectory) =>
+        Directory.Exists(walDirectory) && Directory.EnumerateFiles(walDirectory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
+
+    private static bool ReadJoins(Settings settings) => settings.Word(InitialClusterStateFlag) switch
+    {
+        "new" => false,
+        "existing" => true,
+        var other => throw (settings.ConfigFilePath is null
+            ? settings.Invalid(InitialClusterStateFlag, "invalid value")
+            : new ConfigurationException($"unexpected clusterState \"{other}\"") { Setting = "initial-cluster-state" }),
+    };
+
+    /// <summary>As in etcd, the two flags may differ for a member that joins: the cluster knows it by the URLs in --initial-cluster.</summary>
+    private static IReadOnlyList<string> UrlsOfJoiningMember(Settings settings, string name, IReadOnlyList<string> added, IReadOnlyList<string> advertised)
+    {
+        if (OwnUrls.Difference(name, added, advertised) is not { } difference)
+            return advertised;
+        if (settings.IsSet(InitialAdvertisePeerUrlsFlag))
+            settings.Warn($"{difference}; using the URLs in --initial-cluster");
+        return added;
+    }
+
     /// <summary>
     /// Names and URLs of the initial members. A member that has its log does not need them, and the cluster may have changed since. An error in the
     /// flag is then only a warning; etcd does not read the flag at all.
     /// </summary>
-    private static Dictionary<string, IReadOnlyList<string>> ReadClusterOfNewMember(Settings settings, string name, IReadOnlyList<string> advertised, string walDirectory)
+    private static Dictionary<string, IReadOnlyList<string>> ReadClusterOfNewMember(
+        Settings settings, string name, IReadOnlyList<string> advertised, bool joins, bool hasLog)
     {
         try
         {
-            return ReadCluster(settings, name, advertised);
+            return ReadCluster(settings, name, advertised, joins);
         }
-        catch (ConfigurationException problem) when (Directory.Exists(walDirectory) && Directory.EnumerateFiles(walDirectory, "*.wal").Any())
+        catch (ConfigurationException problem) when (hasLog)
         {
             settings.Warn($"{problem.Message} (ignored, because the member already has its data)");
             return [];
         }
     }
 
-    private static Dictionary<string, IReadOnlyList<string>> ReadCluster(Settings settings, string name, IReadOnlyList<string> advertised)
+    private static Dictionary<string, IReadOnlyList<string>> ReadCluster(Settings settings, string name, IReadOnlyList<string> advertised, bool joins)
     {
-        // Without --initial-cluster, this member is the only one.
-        var text = settings.IsSet(InitialClusterFlag)
-            ? settings.Get(InitialClusterFlag)
-            : string.Join(',', advertised.Select(url => $"{name}={url}"));
+        var text = ListsMembers(settings, name) ? settings.Get(InitialClusterFlag) : string.Join(',', advertised.Select(url => $"{name}={url}"));
         var cluster = ParseCluster(text, name);
-        CheckSelf(cluster, name, advertised);
+        if (!cluster.TryGetValue(name, out var own))
+            throw new ConfigurationException($"couldn't find local name \"{name}\" in the initial cluster configuration") { Setting = "initial-cluster" };
+        if (!joins)
+            CheckOwnUrls(name, own, advertised);
         return cluster.ToDictionary(entry => entry.Key, entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(), StringComparer.Ordinal);
     }
+
+    /// <summary>
+    /// False: this member is the only one, or discovery finds the others. As in etcd, the flag's default follows the member's name, even if it
+    /// is written out. An empty value without discovery is an error, because the member would found a cluster of its own.
+    /// </summary>
+    private static bool ListsMembers(Settings settings, string name) =>
+        settings.IsSet(InitialClusterFlag) && !settings.HasValue(DiscoverySrvFlag) && !settings.HasValue(DiscoveryEndpointsFlag)
+        && (name == NameFlag.Default || settings.Get(InitialClusterFlag) != InitialClusterFlag.Default);
 
     /// <summary>Parses name=url,name=url. A member with several URLs is listed once for each.</summary>
     internal static Dictionary<string, List<string>> ParseCluster(string text, string self)
@@ -190,10 +219,8 @@ internal static class ServerOptionsReader
         return cluster;
     }
 
-    private static void CheckSelf(Dictionary<string, List<string>> cluster, string name, IReadOnlyList<string> advertised)
+    private static void CheckOwnUrls(string name, List<string> own, IReadOnlyList<string> advertised)
     {
-        if (!cluster.TryGetValue(name, out var own))
-            throw new ConfigurationException($"couldn't find local name \"{name}\" in the initial cluster configuration") { Setting = "initial-cluster" };
         var mine = advertised.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url).Url).Distinct(StringComparer.Ordinal).ToArray();
         // If one list has a host name and the other an address, they are compared later, because a DNS lookup takes time.
         if (!SameMember.IsPossible(own, mine) && OwnUrls.Difference(name, own, mine) is { } difference)
@@ -215,6 +242,9 @@ internal static class ServerOptionsReader
             endpoints.Add(endpoint);
         }
 
+        // In etcd, "localhost" is only 127.0.0.1, so people add [::1]. Here it is both.
+        var named = endpoints.FindAll(static endpoint => endpoint is { Host: "localhost", Port: > 0 });
+        endpoints.RemoveAll(endpoint => endpoint.Host == "::1" && named.Exists(other => (other.Scheme, other.Port) == (endpoint.Scheme, endpoint.Port)));
         return endpoints;
     }
 
@@ -237,7 +267,7 @@ internal static class ServerOptionsReader
     /// <summary>Values that etcd removed after 3.5.</summary>
     private static void CheckFormerChoices(Settings settings)
     {
-        if (settings.Get(V2DeprecationFlag) is not ("write-only" or "write-only-drop-data" or "gone"))
+        if (settings.Get(V2DeprecationFlag).Split(',').Any(static stage => stage is not ("write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone")))
             throw settings.Invalid(V2DeprecationFlag, "invalid value");
         if (settings.Get(DiscoveryFallbackFlag) is not ("exit" or "proxy"))
             throw settings.Invalid(DiscoveryFallbackFlag, "invalid value");
@@ -251,6 +281,14 @@ internal static class ServerOptionsReader
         return choices.Contains(value) ? value : throw new ConfigurationException($"--{flag.Name}: unknown value \"{value}\" (must be one of: {string.Join(", ", choices!)})");
     }
 
+    private static bool ReadMeasuresCalls(Settings settings)
+    {
+        var level = settings.WordOrDefault(MetricsFlag);
+        if (level is not ("basic" or "extensive"))
+            settings.Warn($"--metrics={settings.TextOf(MetricsFlag)} is neither basic nor extensive; using basic");
+        return level == "extensive";
+    }
+
     private static TimeSpan? ReadPause(Settings settings)
     {
         var pause = settings.Get(CompactionSleepIntervalFlag);
@@ -260,7 +298,10 @@ internal static class ServerOptionsReader
     private static int ReadCount(Settings settings, ServerFlag<long> flag)
     {
         var value = settings.Get(flag);
-        return value is >= 0 and <= int.MaxValue ? (int)value : throw new ConfigurationException($"--{flag.Name}: {value} is out of range");
+        var count = (int)Math.Clamp(value, 0, int.MaxValue);
+        if (count != value)
+            settings.Warn($"--{flag.Name}={value} is out of range; using {count}");
+        return count;
     }
 
     /// <summary>A larger value than the maximum is reduced with a warning, because etcd starts with any value.</summary>

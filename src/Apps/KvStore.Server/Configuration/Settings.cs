@@ -74,6 +74,9 @@ internal sealed class Settings
 
     public bool IsSet(ServerFlag flag) => _values.ContainsKey(flag.Name);
 
+    /// <summary>False for an empty value, too, which an unset variable of the shell or of a template leaves.</summary>
+    public bool HasValue(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) && value.Text.Length > 0;
+
     /// <exception cref="ConfigurationException">The flag's value is invalid.</exception>
     public T Get<T>(ServerFlag<T> flag)
     {
@@ -148,6 +151,8 @@ internal sealed class Settings
                 continue;
             if (text.Contains(gate, StringComparison.Ordinal))
             {
+                if (YieldsToNewName(old, _values[old], FeatureGatesFlag.Name))
+                    continue;
                 throw new ConfigurationException(
                     $"cannot specify both flags: --{old}={TextOf(flag)} and --feature-gates={gate}={Word(Gates.IsEnabled(gate))} at the same time, please just use --feature-gates={gate}={Word(Gates.IsEnabled(gate))}");
             }
@@ -168,23 +173,37 @@ internal sealed class Settings
         {
             if (!_values.Remove(old, out var value))
                 continue;
-            if (!_values.TryAdd(name, value))
+            _line = null;
+            if (_values.TryAdd(name, value))
+                _warnings.Add($"--{old} is deprecated: use --{name}");
+            else if (!YieldsToNewName(old, value, name))
                 throw new ConfigurationException($"cannot set --{old} and --{name} at the same time, please use --{name} only");
-            _warnings.Add($"--{old} is deprecated: use --{name}");
         }
+    }
+
+    /// <summary>etcd 3.7 ignores an old name in a variable or a file, and refuses it on the command line.</summary>
+    private bool YieldsToNewName(string old, GivenValue value, string name)
+    {
+        if (value.Source == ValueSource.CommandLine)
+            return false;
+        _warnings.Add($"--{old} has no effect, because --{name} is set; remove it");
+        return true;
     }
 
     /// <summary>Only one way to find the cluster may be set.</summary>
     private void CheckBootstrap()
     {
+        // In a file, the default does not count, because etcd cannot tell it from a missing key.
+        if (ConfigFilePath is not null && TextOf(InitialClusterFlag) == InitialClusterFlag.Default)
+            _values.Remove(InitialClusterFlag.Name);
         ServerFlag[] ways = [InitialClusterFlag, DiscoveryEndpointsFlag, DiscoverySrvFlag];
-        if (ways.Count(IsSet) > 1)
+        if (ways.Count(HasValue) > 1)
         {
             throw new ConfigurationException(
                 "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"");
         }
 
-        if (IsSet(DiscoveryTokenFlag) != IsSet(DiscoveryEndpointsFlag))
+        if (HasValue(DiscoveryTokenFlag) != HasValue(DiscoveryEndpointsFlag))
             throw new ConfigurationException("both --discovery-token and --discovery-endpoints must be set");
     }
 

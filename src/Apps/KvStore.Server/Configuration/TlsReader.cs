@@ -10,13 +10,24 @@ internal static class TlsReader
     private const int SelfSignedYearsMax = 100;
 
     private static readonly ServerFlag<string[]>[] _clientListeners = [ListenClientUrlsFlag, ListenClientHttpUrlsFlag, ListenMetricsUrlsFlag];
+    private static readonly ServerFlag[] _peerCertificates = [PeerCertFileFlag, PeerKeyFileFlag, PeerClientCertFileFlag];
+    private static readonly ServerFlag[] _peerChecks =
+        [PeerClientCertAuthFlag, PeerTrustedCaFileFlag, PeerCrlFileFlag, PeerCertAllowedCnFlag, PeerCertAllowedHostnameFlag];
 
     /// <summary>As in etcd, the files are not checked if no listener uses TLS.</summary>
     public static TlsSettings ReadClient(Settings settings, string dataDirectory)
     {
         if (!_clientListeners.Any(flag => SpeaksTls(settings, flag)))
             return WithoutFiles(settings);
-        return Read(settings, dataDirectory, "client", AutoTlsFlag, CertFileFlag, KeyFileFlag, TrustedCaFileFlag, ClientCertAuthFlag) with
+        var files = Read(settings, dataDirectory, "client", AutoTlsFlag, CertFileFlag, KeyFileFlag, TrustedCaFileFlag, ClientCertAuthFlag);
+        if (files is { IsSelfSigned: true, ClientCertificateDemanded: true, TrustedAuthorities: "" })
+        {
+            settings.Warn("--client-cert-auth has no effect with --auto-tls and without --trusted-ca-file: clients need no certificate");
+            files = files with { ClientCertificateDemanded = false };
+        }
+
+        CheckAuthorities(files, ClientCertAuthFlag, TrustedCaFileFlag);
+        return files with
         {
             RevocationList = settings.Get(ClientCrlFileFlag), // if it is missing, the member starts but refuses all certificates
             AllowedHostNames = settings.Get(ClientCertAllowedHostnameFlag),
@@ -25,9 +36,22 @@ internal static class TlsReader
 
     public static TlsSettings ReadPeer(Settings settings, string dataDirectory)
     {
-        if (settings.IsSet(PeerCertAllowedCnFlag) && settings.IsSet(PeerCertAllowedHostnameFlag))
+        // A self-signed certificate passes no check, so members with any would never form a cluster. etcd drops the checks, too.
+        if (settings.Get(PeerAutoTlsFlag) && !_peerCertificates.Any(settings.HasValue))
+        {
+            foreach (var flag in _peerChecks.Where(flag => flag is ServerFlag<bool> demand ? settings.Get(demand) : settings.HasValue(flag)))
+                settings.Warn($"--{flag.Name} has no effect with --peer-auto-tls: anybody who reaches the peer port is accepted as a member");
+            return SelfSigned(new TlsSettings("", "", "", ClientCertificateDemanded: false), dataDirectory, "peer");
+        }
+
+        var files = Read(settings, dataDirectory, "peer", PeerAutoTlsFlag, PeerCertFileFlag, PeerKeyFileFlag, PeerTrustedCaFileFlag, PeerClientCertAuthFlag);
+        if (files.HasCertificate && settings.HasValue(PeerCertAllowedCnFlag) && settings.HasValue(PeerCertAllowedHostnameFlag))
             throw new ConfigurationException("--peer-cert-allowed-cn and --peer-cert-allowed-hostname are mutually exclusive");
-        return Read(settings, dataDirectory, "peer", PeerAutoTlsFlag, PeerCertFileFlag, PeerKeyFileFlag, PeerTrustedCaFileFlag, PeerClientCertAuthFlag) with
+        if (SpeaksTls(settings, ListenPeerUrlsFlag))
+            CheckAuthorities(files, PeerClientCertAuthFlag, PeerTrustedCaFileFlag);
+        else if (files.ClientCertificateDemanded)
+            settings.Warn("scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth");
+        return files with
         {
             RevocationList = settings.Get(PeerCrlFileFlag),
             AllowedCommonNames = settings.Get(PeerCertAllowedCnFlag),
@@ -52,10 +76,10 @@ internal static class TlsReader
         return (min, max);
     }
 
-    public static int ReadSelfSignedYears(Settings settings)
+    public static int ReadSelfSignedYears(Settings settings, bool isUsed)
     {
         var years = settings.Get(SelfSignedCertValidityFlag);
-        if (years == 0 && settings.ConfigFilePath is null)
+        if (years == 0 && isUsed && settings.ConfigFilePath is null)
             throw new ConfigurationException("selfSignedCertValidity is invalid,it should be greater than 0") { Setting = "self-signed-cert-validity" };
         return (int)Math.Clamp(years, 1, SelfSignedYearsMax);
     }
@@ -80,12 +104,20 @@ internal static class TlsReader
         var files = new TlsSettings(settings.Get(certificate), settings.Get(key), settings.Get(authorities), settings.Get(demanded));
         if (files.Certificate.Length > 0 != files.Key.Length > 0)
             throw new ConfigurationException($"--{certificate.Name} and --{key.Name} must both be present or both absent");
-        if (files.ClientCertificateDemanded && files.TrustedAuthorities.Length == 0)
-            throw new ConfigurationException($"--{demanded.Name} needs --{authorities.Name}, to verify the certificates");
         foreach (var flag in new[] { certificate, key, authorities })
             ReadFile(settings, flag);
-        if (!settings.Get(automatic) || files.HasCertificate)
-            return files;
+        return settings.Get(automatic) && !files.HasCertificate ? SelfSigned(files, dataDirectory, side) : files;
+    }
+
+    /// <summary>etcd would trust the system's CAs, and so everybody who has a certificate for a public web site.</summary>
+    private static void CheckAuthorities(TlsSettings files, ServerFlag demanded, ServerFlag authorities)
+    {
+        if (files.ClientCertificateDemanded && files.TrustedAuthorities.Length == 0)
+            throw new ConfigurationException($"--{demanded.Name} needs --{authorities.Name}, to verify the certificates");
+    }
+
+    private static TlsSettings SelfSigned(TlsSettings files, string dataDirectory, string side)
+    {
         var folder = Path.Combine(dataDirectory, "fixtures", side);
         return files with { Certificate = Path.Combine(folder, "cert.pem"), Key = Path.Combine(folder, "key.pem"), IsSelfSigned = true };
     }
@@ -139,14 +171,27 @@ internal static class CipherSuites
         "TLS_RSA_WITH_AES_128_CBC_SHA256",
     };
 
+    /// <summary>etcd accepts these, too. They are broken, and OpenSSL 3 does not offer them.</summary>
+    private static readonly HashSet<string> _broken = new(StringComparer.OrdinalIgnoreCase)
+    {
+        "TLS_RSA_WITH_RC4_128_SHA", "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA", "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
+        "TLS_RSA_WITH_3DES_EDE_CBC_SHA", "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
+    };
+
     /// <summary>Empty: the platform's defaults, which have no weak suites.</summary>
-    public static IReadOnlyList<TlsCipherSuite> Read(IReadOnlyList<string> names)
+    public static IReadOnlyList<TlsCipherSuite> Read(IReadOnlyList<string> names, Action<string> warn)
     {
         if (names.Count == 0)
             return [];
         var suites = new List<TlsCipherSuite>(names.Count + _always.Length);
         foreach (var name in names)
         {
+            if (_broken.Contains(name))
+            {
+                warn($"--cipher-suites: {name} is insecure; leaving it out");
+                continue;
+            }
+
             // In etcd, two names lack the end of their IANA name.
             var full = name.ToUpperInvariant() is var upper && upper.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? upper + "_SHA256" : upper;
             suites.Add(_names.Contains(full) ? Enum.Parse<TlsCipherSuite>(full) : throw new ConfigurationException($"unexpected TLS cipher suite \"{name}\"") { Setting = "cipher-suites" });

@@ -25,7 +25,11 @@ internal sealed record TracingSettings(Uri Collector, string ServiceName, string
             throw new ConfigurationException(string.Create(CultureInfo.InvariantCulture, $"error in tracing config: tracing sampling rate must be less than or equal to {Million}")) { Setting = "distributed-tracing-sampling-rate" };
         var address = settings.Get(DistributedTracingAddressFlag);
         if (!Uri.TryCreate("http://" + address, UriKind.Absolute, out var collector) || collector.Port is <= IPEndPoint.MinPort or > IPEndPoint.MaxPort)
-            throw settings.Invalid(DistributedTracingAddressFlag, "not a host:port");
+        {
+            settings.Warn($"--distributed-tracing-address={address} is not a host and a port; sending no traces");
+            return null;
+        }
+
         return new TracingSettings(collector, settings.Get(DistributedTracingServiceNameFlag), settings.Get(DistributedTracingInstanceIdFlag), rate);
     }
 }

@@ -151,12 +151,11 @@ internal sealed class KvServer : IAsyncDisposable
         _logger.Info("starting", ("name", _options.Name), ("data-dir", _options.DataDirectory), ("rocksdb", RocksLibrary.LoadedName),
             ("initial-cluster", string.Join(',', _options.InitialCluster.Select(entry => entry.Key))));
         if (_options.LocksMemory && ResidentMemory.TryLock() is { } refusal)
-            throw new StartException($"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)");
+            _logger.Warn($"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)");
         EtcdData.Refuse(_options.DataDirectory, _options.WalDirectory);
         BindListeners();
         _tracing = Tracing.Start(_options.Tracing);
-        if (OsFileSystem.PrepareDataDirectory(_options.DataDirectory))
-            _logger.Warn("other users could access the data directory; changed its permissions to 0700", ("data-dir", _options.DataDirectory));
+        PrepareDirectory("data-dir", _options.DataDirectory);
         // A restore moves the data directory into place. A loss of power must not bring back the old one.
         if (!_options.UnsafeNoSync)
             FileNames.Sync(Path.TrimEndingDirectorySeparator(_options.DataDirectory));
@@ -188,6 +187,7 @@ internal sealed class KvServer : IAsyncDisposable
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
 
+        _network.RefuseStreamsOf(IsDismissed);
         await ListenForPeersAsync(_network).ConfigureAwait(false);
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
@@ -227,9 +227,15 @@ internal sealed class KvServer : IAsyncDisposable
         if (_options.WalDirectory is not { } directory)
             return;
         var path = Path.GetFullPath(directory);
-        OsFileSystem.PrepareDataDirectory(path);
-        if (Path.GetDirectoryName(path) is { } parent)
-            new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync).SyncDirectory(parent);
+        PrepareDirectory("wal-dir", path);
+        if (!_options.UnsafeNoSync)
+            FileNames.Sync(Path.TrimEndingDirectorySeparator(path));
+    }
+
+    private void PrepareDirectory(string flag, string path)
+    {
+        if (OsFileSystem.PrepareDataDirectory(path) is not DirectoryAccess.Private and var access)
+            _logger.Warn(access == DirectoryAccess.Open ? DirectoryWarnings.Open : DirectoryWarnings.Closed, (flag, path));
     }
 
     internal static PeerTransportOptions PeerOptions(ServerOptions options, ClusterId cluster, MemberId self) => new()
@@ -247,6 +253,9 @@ internal sealed class KvServer : IAsyncDisposable
         var events = PeerLog.Events(_logger, _metrics.Peers, () => _wasToldRemoved = true);
         return events with { OnRoundTrip = events.OnRoundTrip + ((peer, _) => _quorum.OnProbeAnswered(peer, _clock.Now)) };
     }
+
+    /// <summary>A removed leader is heard while it leads (RAFT-16). The messages of any other removed member are ignored.</summary>
+    private bool IsDismissed(MemberId member) => _node!.Status is var status && member != status.Leader && status.RemovedMembers.Contains(member);
 
     private async Task ListenForPeersAsync(PeerNetwork network)
     {

@@ -79,7 +79,7 @@ internal sealed class ListenSockets(bool sharesPorts) : IDisposable
     private void Bind(string flag, string url, EndPoint address)
     {
         // The system lets two sockets bind the same port until they listen, so conflicts between our own sockets are checked here.
-        if (address is IPEndPoint ip)
+        if (address is IPEndPoint ip && !sharesPorts)
         {
             if (_addresses.Exists(other => Collide(ip, other)))
                 throw InUse(flag, url, null);

@@ -44,7 +44,7 @@ internal static class MemberProcess
             logger.Info("stopped");
             return code;
         }
-        catch (Exception exception) when (exception is StartException or StorageException)
+        catch (Exception exception) when (exception is StartException or StorageException or IOException or UnauthorizedAccessException)
         {
             Refuse(options, logger, exception.Message);
             return ExitFailure;

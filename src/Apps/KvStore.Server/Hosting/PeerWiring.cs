@@ -9,6 +9,8 @@ namespace KvStore.Server;
 /// <summary>Logs and counts the events of the peer transport. The log lines are etcd's, because alerts search for them.</summary>
 internal static class PeerLog
 {
+    private const string ClusterMismatch = "cluster ID mismatch";
+
     public static PeerEvents Events(ILogger logger, PeerMetrics metrics, Action onRemoved) => new()
     {
         OnConnected = (peer, channel) =>
@@ -27,10 +29,18 @@ internal static class PeerLog
                 logger.Warn("peer became inactive (message send to peer failed)", ("peer-id", peer.ToString()), ("error", reason));
         },
         OnUnreachable = (peer, reason) => logger.Warn("failed to reach the peer URL", ("remote-member-id", peer.ToString()), ("error", reason)),
-        OnRefused = (remote, from, reason) => logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason)),
+        OnRefused = (remote, from, reason) =>
+        {
+            logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason));
+            // Start scripts wait for this line and for the one on the cluster ID, to find out that the data is of no use.
+            if (reason.StartsWith("member ID mismatch", StringComparison.Ordinal))
+                logger.Warn("ignored streaming request; ID mismatch", ("remote-peer-id-from", from.ToString()));
+        },
         OnRefusedByPeer = (peer, status) =>
         {
             logger.Warn("a member rejected our connection", ("member", peer.ToString()), ("error", status.Message));
+            if (status.Message.StartsWith(ClusterMismatch, StringComparison.Ordinal))
+                logger.Warn("request sent was ignored by remote peer due to cluster ID mismatch", ("remote-peer-id", peer.ToString()), ("error", ClusterMismatch));
             if (status.Message == PeerHandshake.RemovedText)
                 onRemoved();
         },

@@ -47,7 +47,7 @@ internal sealed class LogFile : ILogEventSink, IDisposable
     private StreamWriter Open()
     {
         var stream = new FileStream(_path, Private(FileMode.Append, FileAccess.Write));
-        _bytes = stream.Length;
+        _bytes = stream.CanSeek ? stream.Length : 0;
         return new StreamWriter(stream, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true };
     }
 

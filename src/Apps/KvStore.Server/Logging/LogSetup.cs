@@ -1,3 +1,5 @@
+using KvStore.Platform;
+using KvStore.Platform.Linux;
 using Serilog;
 using Serilog.Core;
 using Serilog.Events;
@@ -44,9 +46,12 @@ internal static class LogSetup
     {
         try
         {
+            // As in etcd, only a rotated log gets its directory.
+            if (rotation is not null && Path.GetDirectoryName(Path.GetFullPath(path)) is { } folder)
+                new OsFileSystem().CreateDirectory(folder);
             return new LogFile(path, formatter, rotation, TimeProvider.System);
         }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        catch (Exception exception) when (exception is StorageException or IOException or UnauthorizedAccessException)
         {
             throw new ConfigurationException($"--log-outputs: couldn't open sink \"{path}\": {exception.Message}");
         }

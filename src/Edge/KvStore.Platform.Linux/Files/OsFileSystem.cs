@@ -30,29 +30,15 @@ public sealed class OsFileSystem : IFileSystem
     }
 
     /// <summary>
-    /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). Refuses a directory of
-    /// another user, unless the caller is root. True if an existing directory was accessible to others.
+    /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). A directory whose mode this
+    /// user cannot change stays as it is: Kubernetes gives a volume to root, and lets the pod's group write to it.
     /// </summary>
-    public static bool PrepareDataDirectory(string path) => Guard("prepare", path, () =>
+    public static DirectoryAccess PrepareDataDirectory(string path) => Guard("prepare", path, () =>
     {
-        if (!Directory.Exists(path))
-        {
-            Directory.CreateDirectory(path, PrivateDirectory);
-            return false;
-        }
-
-        var wasOpen = (File.GetUnixFileMode(path) & Others) != 0;
-        try
-        {
-            // Only the owner may change the mode, so this call fails if the directory belongs to another user.
-            File.SetUnixFileMode(path, PrivateDirectory);
-        }
-        catch (UnauthorizedAccessException)
-        {
-            throw new StorageException(StorageFailure.PermissionDenied, $"the data directory {path} belongs to another user");
-        }
-
-        return wasOpen;
+        var wasOpen = Directory.Exists(path) && IsOpen(path);
+        Directory.CreateDirectory(path, PrivateDirectory);
+        TrySetMode(() => File.SetUnixFileMode(path, PrivateDirectory));
+        return IsOpen(path) ? DirectoryAccess.Open : wasOpen ? DirectoryAccess.Closed : DirectoryAccess.Private;
     });
 
     public IFile Open(string path) => OpenFile(path, FileMode.Open);
@@ -134,8 +120,23 @@ public sealed class OsFileSystem : IFileSystem
     {
         var handle = File.OpenHandle(path, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
         if (mode is FileMode.CreateNew)
-            File.SetUnixFileMode(handle, PrivateFile);
+            TrySetMode(() => File.SetUnixFileMode(handle, PrivateFile));
         return handle;
+    }
+
+    private static bool IsOpen(string directory) => (File.GetUnixFileMode(directory) & Others) != 0;
+
+    /// <summary>Only the owner may change a mode. On file systems such as CIFS, the mount decides owners and modes, even of new files.</summary>
+    private static void TrySetMode(Action set)
+    {
+        try
+        {
+            set();
+        }
+        catch (Exception refused) when (refused is UnauthorizedAccessException or IOException { HResult: Libc.ErrorNotSupported })
+        {
+            // PrepareDataDirectory reports a directory that stays open.
+        }
     }
 
     private static void Guard(string act, string path, Action call) => Guard(act, path, () =>

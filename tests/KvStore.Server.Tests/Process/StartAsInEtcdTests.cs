@@ -1,0 +1,153 @@
+using System.Runtime.Versioning;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Users, volumes and command lines with which etcd runs, with the real programs.</summary>
+[UnsupportedOSPlatform("windows")]
+public sealed class StartAsInEtcdTests : IDisposable
+{
+    private const UnixFileMode Private = (UnixFileMode)0b111_000_000;
+
+    /// <summary>
+    /// The words before a program, for env. The user has no name and no home, as in a pod. It may read all files, because the checkout may be
+    /// in root's home.
+    /// </summary>
+    private static readonly string[] _asStranger =
+    [
+        "-u", "HOME", "setpriv", "--reuid=1000650000", "--regid=1000650000", "--clear-groups",
+        "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search",
+    ];
+
+    private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
+
+    private readonly TestFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task UserWithoutHome_OnVolumesOfRoot_ServesWithTls_AndRestores()
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess && OperatingSystem.IsLinux(), "needs root on Linux");
+        File.SetUnixFileMode(_folder.Path, (UnixFileMode)0b111_001_001);
+        var (data, log, restored, snapshot) = (Volume("data"), Volume("log"), Volume("restored"), Path.Combine(Volume("backup"), "a.db"));
+        using var plain = ServerProcess.OneMember("env", data, "--wal-dir", log, "--auto-tls", "--peer-auto-tls", "--peer-client-cert-auth");
+        using var withTls = plain.With("--listen-client-urls", "https://" + plain.Endpoint);
+        using var member = withTls.Behind([.. _asStranger, Checkout.Server]);
+        member.Start();
+        await member.UntilReadyAsync();
+        var own = Path.Combine(data, "fixtures/client");
+
+        var saved = await ChildProcess.RunAsync("env",
+        [
+            .. _asStranger, Checkout.Ctl, "--endpoints", member.Endpoint, "--dial-timeout=1m", "--insecure-skip-tls-verify",
+            "--cert", own + "/cert.pem", "--key", own + "/key.pem", "snapshot", "save", snapshot,
+        ]);
+        var restore = await ChildProcess.RunAsync("env", [.. _asStranger, Checkout.Ctl, "snapshot", "restore", snapshot, "--data-dir", restored]);
+
+        (saved.ExitCode, restore.ExitCode).Should().Be((0, 0), saved.Errors + restore.Errors);
+        restore.Errors.Should().Contain("other users can access the data directory");
+        member.Process.Errors.Split('\n').Where(static line => line.Contains("other users can access", StringComparison.Ordinal)).Should().HaveCount(2);
+        new[] { data, log, restored }.SelectMany(Directory.GetFileSystemEntries).Should().NotBeEmpty()
+            .And.OnlyContain(static entry => (File.GetUnixFileMode(entry) & ~Private) == 0);
+    }
+
+    [Fact]
+    public async Task MemoryLock_AboveTheLimit_IsAWarning()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs prlimit");
+        string[] withoutPrivilege = Environment.IsPrivilegedProcess ? ["setpriv", "--bounding-set=-ipc_lock"] : [];
+        using var plain = ServerProcess.OneMember("prlimit", _folder.Combine("data"), "--memory-mlock");
+        using var member = plain.Behind(["--memlock=0", .. withoutPrivilege, Checkout.Server]);
+        member.Start();
+
+        await member.UntilReadyAsync();
+
+        member.Process.Errors.Should().Contain("--memory-mlock: cannot lock the memory");
+    }
+
+    [Fact]
+    public async Task RotatedLog_InANewFolderAndBesideTheConsole_GetsEveryLine()
+    {
+        var file = _folder.Combine("logs/member.log");
+        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), "--enable-log-rotation", "--log-outputs", $"stderr,{file},/dev/stdout");
+        member.Start();
+        await member.UntilReadyAsync();
+
+        await member.TerminateAsync();
+
+        (await File.ReadAllTextAsync(file)).Should().Be(member.Process.Errors).And.Be(member.Process.Output);
+    }
+
+    [Fact]
+    public async Task Log_IntoAPipeByItsPath_IsWritten()
+    {
+        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), "--log-outputs=/dev/fd/2");
+        member.Start();
+
+        await member.UntilReadyAsync();
+
+        (await member.IsHealthyAsync()).Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task Restore_WithoutDataDirectory_WritesToTheDefaultOfTheServer()
+    {
+        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"));
+        member.Start();
+        await member.UntilReadyAsync();
+        await CtlAsync("--endpoints", member.Endpoint, "snapshot", "save", "a.db");
+
+        await CtlAsync("snapshot", "restore", "a.db", "--name=m1", "--initial-cluster=m1=http://localhost:2380");
+
+        Directory.GetFiles(_folder.Combine("m1.etcd/member/wal"), "*.wal").Should().NotBeEmpty();
+    }
+
+    [Fact]
+    public async Task OfflineTool_MakesItsCompletionScript()
+    {
+        File.CreateSymbolicLink(_folder.Combine("etcdutl"), Checkout.Ctl);
+
+        var script = await ChildProcess.RunAsync(_folder.Combine("etcdutl"), ["completion", "bash"]);
+
+        script.Output.Should().Contain("_etcdutl", script.Errors);
+    }
+
+    /// <summary>A start script keeps the data of a member that reports a connection. The others still know the removed member for a minute.</summary>
+    [Fact]
+    public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()
+    {
+        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", static _ => ["--strict-reconfig-check=false"]);
+        using ServerProcess first = members[0], second = members[1], returned = members[2];
+        foreach (var member in members)
+            member.Start();
+        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
+        var listed = await CtlAsync("--endpoints", first.Endpoint, "member", "list");
+        var id = listed.Split('\n').Single(static line => line.Contains(", m3,", StringComparison.Ordinal)).Split(',')[0];
+        await returned.TerminateAsync();
+        await CtlAsync("--endpoints", first.Endpoint, "member", "remove", id);
+        // A linearizable list shows that the other member has applied the removal, too.
+        (await CtlAsync("--endpoints", second.Endpoint, "member", "list")).Should().NotContain(id);
+
+        returned.Start();
+        await returned.Process.WaitForExitAsync(_patience);
+
+        returned.Process.Errors.Should().Contain("the member has been permanently removed from the cluster").And.NotContain("established TCP streaming connection");
+    }
+
+    private async Task<string> CtlAsync(params string[] words)
+    {
+        using var ctl = ChildProcess.Start(Checkout.Ctl, ["--dial-timeout=1m", "--command-timeout=1m", .. words], folder: _folder.Path);
+        await ctl.WaitForExitAsync(_patience);
+        ctl.ExitCode.Should().Be(0, ctl.Errors);
+        return ctl.Output;
+    }
+
+    /// <summary>As Kubernetes' emptyDir: it belongs to root, and everybody may write to it.</summary>
+    private string Volume(string name)
+    {
+        var path = Directory.CreateDirectory(_folder.Combine(name)).FullName;
+        File.SetUnixFileMode(path, (UnixFileMode)0b111_111_111);
+        return path;
+    }
+}
