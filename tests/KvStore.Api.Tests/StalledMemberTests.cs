@@ -88,6 +88,28 @@ public sealed class StalledMemberTests
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
     }
 
+    /// <summary>etcd's Go client always requires a leader for its renewals. If every member refused them, its leases would end.</summary>
+    [Fact]
+    public async Task Hang_EndsRenewals_OnlyOnAFollowerThatTheOthersLeaveBehind()
+    {
+        await using var host = await ApiHost.StartAsync(_quick);
+        var options = new CallOptions { Headers = _wantsLeader, Timeout = TimeSpan.FromSeconds(30) };
+        using var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser, options);
+        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } });
+        (await watch.MoveNextAsync()).Should().BeTrue();
+        host.Member.Stall = _log;
+        using var renewals = host.Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            ApiHost.Path("Lease/LeaseKeepAlive"), LeaseKeepAliveResponse.Parser, options);
+        await Awaiting(async () => await watch.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>();
+        await renewals.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
+        (await renewals.MoveNextAsync()).Should().BeTrue();
+
+        var status = host.Member.Status;
+        host.Member.Status = status with { Role = NodeRole.Follower, CommitIndex = status.AppliedIndex.Next };
+        var ended = (await Awaiting(async () => await renewals.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
+    }
+
     private static Task<HttpAnswer> ChecksAsync(ApiHost host, bool isReadiness) =>
         host.Services.HealthEndpoint.AnswerChecksAsync(isReadiness, only: null, [], isVerbose: false).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
 }

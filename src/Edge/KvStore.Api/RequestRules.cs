@@ -22,7 +22,7 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
             return EtcdErrors.InvalidClientApiVersion.ToStatus();
         if (IsRefusedAsCorrupt(call.Method, status.Self))
             return EtcdErrors.Corrupt.ToStatus();
-        return WantsLeader(call) && (!leaders.HasLeaderSoon || leaders.Hangs) ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
+        return WantsLeader(call) && !leaders.Admits(call) ? EtcdErrors.NoLeader.ToStatus() : GrpcStatus.OK;
     }
 
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";

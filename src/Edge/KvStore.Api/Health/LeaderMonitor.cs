@@ -6,7 +6,7 @@ namespace KvStore.Api;
 /// <summary>
 /// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next leader is overdue. An
 /// open stream ends after three election timeouts without a leader, as in etcd's stream interceptor. All streams share one timer.
-/// A member that hangs is as useless to such a client as one without a leader, so it does the same.
+/// A member that hangs is as useless to such a client as one without a leader, so it does the same; for renewals see <see cref="IsLeftBehind"/>.
 /// </summary>
 /// <remarks>
 /// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time. This member notices
@@ -16,12 +16,14 @@ namespace KvStore.Api;
 public sealed class LeaderMonitor : IDisposable
 {
     private const int MissesMax = 3;
+    private const string KeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
 
     private readonly IKvNode _node;
     private readonly TimeSpan _overdue;
     private readonly ApiOptions _options;
     private ITimer? _timer;
     private CancellationTokenSource _lost = new();
+    private CancellationTokenSource _lostForRenewals = new();
     private int _misses;
     private int _isLooking;
 
@@ -43,24 +45,33 @@ public sealed class LeaderMonitor : IDisposable
     }
 
     /// <summary>True if a lane has stood still for as long as an election may take.</summary>
-    public bool Hangs => _node.Stall is { IsHang: true } stall && stall.Duration >= _overdue;
+    private bool Hangs => _node.Stall is { IsHang: true } stall && stall.Duration >= _overdue;
 
-    /// <summary>Cancelled when the current leader counts as lost. Later streams get a new token.</summary>
-    public CancellationToken LeaderLost
+    /// <summary>
+    /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still answer them or pass
+    /// them on, and if all members refused them, leases would end while the leader's clock runs (N-11).
+    /// </summary>
+    private bool IsLeftBehind => Hangs && _node.Stall?.Kind switch
     {
-        get
-        {
-            // The timer starts with the first client that requires a leader, because most members never have one.
-            if (Interlocked.Exchange(ref _isLooking, 1) == 0)
-                _timer = _options.Time.CreateTimer(static monitor => ((LeaderMonitor)monitor!).Look(), this, _options.ElectionTimeout, _options.ElectionTimeout);
-            return Volatile.Read(ref _lost).Token;
-        }
+        StallKind.Consensus => true,
+        StallKind.Log or StallKind.Apply => _node.Status is { IsLeader: false } status && status.AppliedIndex < status.CommitIndex,
+        _ => false,
+    };
+
+    public void Dispose()
+    {
+        _timer?.Dispose();
+        _lost.Dispose();
+        _lostForRenewals.Dispose();
     }
+
+    /// <summary>Whether a new call that requires a leader is accepted.</summary>
+    internal bool Admits(GrpcCall call) => HasLeaderSoon && !(call.Method.Path == KeepAlivePath ? IsLeftBehind : Hangs);
 
     /// <summary>The token of a stream. It is cancelled with the call, and when the leader is lost if the client requires one.</summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
-        leaderLost = RequestRules.WantsLeader(call) ? LeaderLost : CancellationToken.None;
+        leaderLost = RequestRules.WantsLeader(call) ? LeaderLost(call) : CancellationToken.None;
         return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, leaderLost);
     }
 
@@ -77,10 +88,13 @@ public sealed class LeaderMonitor : IDisposable
         return true;
     }
 
-    public void Dispose()
+    /// <summary>Cancelled when the current leader counts as lost. Later streams get a new token.</summary>
+    private CancellationToken LeaderLost(GrpcCall call)
     {
-        _timer?.Dispose();
-        _lost.Dispose();
+        // The timer starts with the first client that requires a leader, because most members never have one.
+        if (Interlocked.Exchange(ref _isLooking, 1) == 0)
+            _timer = _options.Time.CreateTimer(static monitor => ((LeaderMonitor)monitor!).Look(), this, _options.ElectionTimeout, _options.ElectionTimeout);
+        return (call.Method.Path == KeepAlivePath ? Volatile.Read(ref _lostForRenewals) : Volatile.Read(ref _lost)).Token;
     }
 
     private void Look()
@@ -88,5 +102,7 @@ public sealed class LeaderMonitor : IDisposable
         _misses = _node.Status.HasLeader ? 0 : _misses + 1;
         if (_misses >= MissesMax || Hangs)
             Interlocked.Exchange(ref _lost, new CancellationTokenSource()).Cancel();
+        if (_misses >= MissesMax || IsLeftBehind)
+            Interlocked.Exchange(ref _lostForRenewals, new CancellationTokenSource()).Cancel();
     }
 }
