@@ -29,6 +29,21 @@ public sealed class FrozenLeaderTests
         cluster.Members.Should().OnlyContain(any => any.CurrentRevision.Value == before.Value + puts.Count);
     }
 
+    /// <summary>A client that gives up a lock deletes its key after the put. The key must not appear afterwards.</summary>
+    [Fact]
+    public void Write_ThatWasLostBeforeALaterOneWasApplied_IsNotRepeated()
+    {
+        var (cluster, leader, followers) = SickMemberTests.Three();
+        cluster.Network.Faults = new Simulation.NetworkFaults { DroppedPerMille = 1000 };
+        followers[0].Put("a", "lost");
+        cluster.Run(TimeSpan.FromMilliseconds(10));
+        cluster.Network.Faults = Simulation.NetworkFaults.None;
+        cluster.AwaitOk(followers[0], followers[0].Put("a", "later"));
+        leader.Process.Pause(_frozen);
+        cluster.Run(_frozen);
+        followers[0].Get("a").Should().Be("later");
+    }
+
     /// <summary>Such a leader may pass the command on when it continues, so a second one could be applied as well.</summary>
     [Fact]
     public void Write_PassedToAFrozenLeaderOfAnOlderRelease_IsNotRepeated()

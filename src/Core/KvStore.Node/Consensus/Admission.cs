@@ -137,8 +137,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
 
     private ProposeResult ToRaft(in HeldProposal proposal)
     {
-        var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && _forwarded.HasRoom
-            && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
+        var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
         if (!canBeRepeated)
             return _raft.Propose(proposal.Command);
         var result = _raft.ForwardInTerm(proposal.Command);

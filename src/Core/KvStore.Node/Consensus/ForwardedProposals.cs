@@ -9,17 +9,15 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// N-12: a command is proposed again only if it can never be committed. It was forwarded for its term alone (RAFT-21), and all committed
-/// entries up to the first of a later term were seen without it.
+/// entries up to the first of a later term were seen without it. Commands are forgotten only from the oldest on, so none is repeated
+/// after a later one was applied. The outcome of a forgotten command stays unknown.
 /// </remarks>
 internal sealed class ForwardedProposals(long bytesMax)
 {
-    private readonly Dictionary<RequestId, (long Number, HeldProposal Proposal)> _open = [];
+    private readonly Queue<HeldProposal> _open = new();
+    private readonly HashSet<RequestId> _requests = [];
     private Term _term;
     private long _bytes;
-    private long _numbers;
-
-    /// <summary>Above the limit, commands are forwarded without a second chance.</summary>
-    public bool HasRoom => _bytes < bytesMax;
 
     /// <summary>True if commands of an earlier term may have to be proposed again. Later commands must not overtake them.</summary>
     public bool AreInDoubt(Term now) => _open.Count > 0 && _term < now;
@@ -28,8 +26,12 @@ internal sealed class ForwardedProposals(long bytesMax)
     {
         Check.That(!AreInDoubt(term), "all forwarded commands are of one term");
         _term = term;
-        if (_open.TryAdd(proposal.Request, (++_numbers, proposal)))
-            _bytes += proposal.Command.Length;
+        while (_bytes > bytesMax)
+            TakeOldest();
+        if (!_requests.Add(proposal.Request))
+            return;
+        _open.Enqueue(proposal);
+        _bytes += proposal.Command.Length;
     }
 
     /// <summary>Call this for all committed entries, in order. Returns the commands that these entries prove to be lost, in their order.</summary>
@@ -39,9 +41,16 @@ internal sealed class ForwardedProposals(long bytesMax)
         {
             var entry = entries[i];
             if (entry.Term > _term)
-                return TakeAll();
-            if (entry.Kind == LogEntryKind.Command && CommandFields.TryRead(entry.Data.Span, out var command))
-                Remove(command.Request);
+            {
+                HeldProposal[] lost = [.. _open];
+                Forget();
+                return lost;
+            }
+
+            if (entry.Kind != LogEntryKind.Command || !CommandFields.TryRead(entry.Data.Span, out var command))
+                continue;
+            while (_requests.Contains(command.Request))
+                TakeOldest();
         }
 
         return [];
@@ -50,34 +59,22 @@ internal sealed class ForwardedProposals(long bytesMax)
     /// <summary>Forgets commands whose callers have stopped waiting.</summary>
     public void Expire(Instant before)
     {
-        foreach (var (request, open) in _open)
-        {
-            if (open.Proposal.Since < before)
-                Remove(request);
-        }
+        while (_open.TryPeek(out var oldest) && oldest.Since < before)
+            TakeOldest();
     }
 
-    /// <summary>Call this when a snapshot replaces entries that were not seen. The outcome of the commands stays unknown.</summary>
+    /// <summary>Call this when a snapshot replaces entries that were not seen.</summary>
     public void Forget()
     {
         _open.Clear();
+        _requests.Clear();
         _bytes = 0;
     }
 
-    private void Remove(RequestId request)
+    private void TakeOldest()
     {
-        if (_open.Remove(request, out var open))
-            _bytes -= open.Proposal.Command.Length;
-    }
-
-    private HeldProposal[] TakeAll()
-    {
-        var (numbers, lost) = (new long[_open.Count], new HeldProposal[_open.Count]);
-        var count = 0;
-        foreach (var open in _open.Values)
-            (numbers[count], lost[count++]) = open;
-        Array.Sort(numbers, lost);
-        Forget();
-        return lost;
+        var oldest = _open.Dequeue();
+        _requests.Remove(oldest.Request);
+        _bytes -= oldest.Command.Length;
     }
 }
