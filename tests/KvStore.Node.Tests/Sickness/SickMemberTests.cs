@@ -39,6 +39,18 @@ public sealed class SickMemberTests
     }
 
     [Fact]
+    public void Leader_ThatHangsForLong_HandsOverAlthoughAFollowerIsSlow()
+    {
+        var (cluster, leader, followers) = Three();
+        followers[1].Process.LaneDelay = static lane => TimeSpan.FromSeconds(lane == "log" ? 0.7 : 0);
+        cluster.AwaitOk(followers[1], followers[1].Put("a", "1"));
+        leader.Process.Hang(_minute, "log");
+        for (var i = 0; i < 12; i++)
+            cluster.AwaitOk(followers[1], followers[1].Put("a", "1"));
+        followers[0].Status.IsLeader.Should().BeTrue();
+    }
+
+    [Fact]
     public void Follower_ThatHangs_IsNotElectedButVotes()
     {
         for (var sick = 0; sick < 2; sick++)

@@ -62,11 +62,11 @@ internal sealed class ProgressTable(RaftOptions options)
         return Math.Min(latest, Reached(static progress => progress.RoundAnswered));
     }
 
-    /// <summary>True if the voters that can vote at once are a quorum: the fit and prompt peers, and this member if it says so.</summary>
-    public bool CanElectPromptly(bool withOwnVote)
+    /// <summary>True if the prompt peers of at least this fitness are a quorum, with or without this member.</summary>
+    public bool CanElect(Fitness worst, bool withOwnVote)
     {
         var self = options.Self;
-        return Reached(progress => (progress.Member == self ? withOwnVote : progress is { IsPrompt: true, Fitness: Fitness.Fit }) ? 1UL : 0UL) > 0;
+        return Reached(progress => (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Fitness <= worst) ? 1UL : 0UL) > 0;
     }
 
     /// <summary>The best of the other working voters: a prompt one, then a fit one, then the one with the longest log. Null if there is none.</summary>

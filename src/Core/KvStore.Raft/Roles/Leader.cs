@@ -11,12 +11,16 @@ internal sealed class Leader(RaftCore core) : IRole
     /// <summary>A leader that works accepts this many times the backlog of a follower, so that a burst of large values is not refused.</summary>
     private const int BacklogFactor = 4;
 
+    /// <summary>After so many election timeouts without a break, this member is worse than one that is only slow.</summary>
+    private const int SickTimeoutsMax = 5;
+
     private readonly ProgressTable _peers = new(core.Options);
     private readonly ReadIndexQueue _reads = new(core.Options);
     private int _heartbeatElapsed;
 
     // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between two that fail.
     private int _handOverPause;
+    private long _sickTicks;
 
     // A membership change may be proposed only when everything up to this index is applied (RAFT-12).
     private LogIndex _membershipPending;
@@ -46,7 +50,7 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         var log = core.Log;
         _heartbeatElapsed = 0;
-        _handOverPause = 0;
+        (_handOverPause, _sickTicks) = (0, 0);
         Transferee = MemberId.None;
         _leavesAfter = null;
         _peers.Reset(core.Membership, log.LastIndex);
@@ -216,9 +220,11 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         if (_handOverPause > 0)
             _handOverPause--;
-        if (core.Fitness != Fitness.Sick || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
+        _sickTicks = core.Fitness == Fitness.Sick ? _sickTicks + 1 : 0;
+        if (_sickTicks == 0 || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
             return;
-        if (Successor is { IsPrompt: true, Fitness: Fitness.Fit } next && _peers.CanElectPromptly(withOwnVote: !core.IsPersisting)
+        var worst = _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin ? Fitness.Slow : Fitness.Fit;
+        if (Successor is { IsPrompt: true } next && next.Fitness <= worst && _peers.CanElect(worst, withOwnVote: !core.IsPersisting)
             && TransferLeadership(next.Member))
             _handOverPause = core.Options.ElectionTicksMin * 3 / 2;
     }
