@@ -164,6 +164,7 @@ public sealed class MvccWriter : MvccReader
     {
         Check.That(!_inTxn, "a batch contains only complete transactions");
         var before = _state.Versions.Published.Current;
+        Meter.Count(1);
         if (Batch.Count > 0)
             _state.Store.Write(Batch);
         Batch.Clear();
@@ -186,7 +187,7 @@ public sealed class MvccWriter : MvccReader
     /// <summary>True if no batch is open. The sweep writes only between batches.</summary>
     internal bool IsIdle => !_inTxn && Batch.Count == 0 && _state.Scheduled == _state.Versions.Published.Compacted;
 
-    private protected override void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => Meter.Count(1 + Count(key, end, Revision.Zero));
+    private protected override void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => Meter.Expect(Count(key, end, Revision.Zero));
 
     private uint NewestOf(ReadOnlySpan<byte> key, out KeyVersion? previous)
     {

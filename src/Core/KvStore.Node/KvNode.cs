@@ -70,7 +70,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
             new SnapshotReceiver(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(platform.Replies),
-            new StoreCopies(options, restored.Catalog, platform.Replies));
+            new StoreCopies(options, restored.Catalog, platform.Replies)) { Meter = Vitals.Background };
 
         _logHandler = new LogLane(_log, sender, logTo, Vitals.Log);
         _consensus = platform.Lanes.Create("consensus", options.ConsensusInboxMax, options.ConsensusBatchMax, consensusLane, LaneRunPolicy.AnyPoster);
@@ -176,6 +176,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             return true;
         }
 
+        if (decoded.Kind == PeerFrameKind.Snapshot)
+            Vitals.OnSnapshotPart();
         return decoded.Kind switch
         {
             PeerFrameKind.Raft => _consensus.TryPost(ConsensusMessage.Peer(new PeerArrival(decoded.Message)), PostingThread.Shared),

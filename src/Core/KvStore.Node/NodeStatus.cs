@@ -54,6 +54,9 @@ public sealed record NodeStatus
     /// <summary>True if entries or a vote wait for a sync of the log.</summary>
     public bool IsPersisting { get; init; }
 
+    /// <summary>True if a received snapshot is about to replace the store.</summary>
+    public bool IsInstalling { get; init; }
+
     /// <summary>True if the log contains the member's name, its client URLs and the cluster version. The member may then report that it is ready.</summary>
     public bool IsPublished { get; init; }
 

@@ -13,11 +13,23 @@ public sealed class WorkMeter
 
     private long _batches;
     private long _steps;
+    private long _expected;
 
     /// <summary>The number of finished batches, and the steps of the batch in progress. Any thread.</summary>
-    public (long Batches, long Steps) Reading => (Volatile.Read(ref _batches), Volatile.Read(ref _steps));
+    public (long Batches, long Steps) Reading => (Volatile.Read(ref _batches), Volatile.Read(ref _steps) + Volatile.Read(ref _expected));
 
-    public void Count(long steps) => Volatile.Write(ref _steps, _steps + steps);
+    public void Count(long steps)
+    {
+        Volatile.Write(ref _steps, _steps + steps);
+        Volatile.Write(ref _expected, 0);
+    }
+
+    /// <summary>Work in memory follows that may need so many steps, or far fewer. They count only until the next step, which may hang.</summary>
+    public void Expect(long steps)
+    {
+        Count(1);
+        Volatile.Write(ref _expected, steps);
+    }
 
     public void CountBytes(long bytes) => Count(1 + (bytes / BytesPerStep));
 
@@ -25,5 +37,6 @@ public sealed class WorkMeter
     {
         Volatile.Write(ref _batches, _batches + 1);
         Volatile.Write(ref _steps, 0);
+        Volatile.Write(ref _expected, 0);
     }
 }

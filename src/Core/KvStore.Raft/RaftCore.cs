@@ -94,6 +94,9 @@ public sealed class RaftCore
     /// <summary>The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once acknowledged (R10).</summary>
     public string? Quarantine { get; private set; }
 
+    /// <summary>A snapshot that was accepted but is not installed yet.</summary>
+    public SnapshotMetadata? Installing { get; private set; }
+
     internal RaftOptions Options { get; }
 
     internal RaftLog Log { get; }
@@ -108,9 +111,6 @@ public sealed class RaftCore
     internal int ElectionElapsed { get; set; }
 
     internal int ElectionTimeout { get; private set; }
-
-    /// <summary>A snapshot that was accepted but is not installed yet.</summary>
-    internal SnapshotMetadata? Installing { get; private set; }
 
     /// <summary>True if this member is a voter and not sick, with no committed membership change to apply and no snapshot to install.</summary>
     internal bool MayCampaign => Membership.IsVoter(Self) && Fitness != Fitness.Sick && Installing is null && Quarantine is null

@@ -35,6 +35,28 @@ public sealed class StallTests
         member.Node.Stall.Should().BeNull();
     }
 
+    /// <summary>Such a member applies nothing, although its Log and Apply lanes have nothing to wait for.</summary>
+    [Fact]
+    public void Snapshot_ThatCannotBeStored_IsAStall()
+    {
+        var (cluster, leader, followers) = SickMemberTests.Three(static options => options with { CatchUpEntries = 5, CompactLogEvery = 5 });
+        var member = followers[0];
+        cluster.Isolate(member);
+        for (var i = 0; i < 30; i++)
+            cluster.AwaitOk(leader, leader.Put("a", "1"));
+        member.Process.Hang(_minute, "background");
+        cluster.Run(TimeSpan.FromSeconds(10));
+        member.Node!.Stall.Should().BeNull();
+
+        cluster.Network.Heal();
+        cluster.Run(TimeSpan.FromSeconds(7));
+        (member.Node.Stall?.Kind).Should().Be(StallKind.Snapshot);
+        member.Process.Resume();
+        cluster.UntilConverged();
+        cluster.Run(TestMember.TickInterval * 2);
+        member.Node.Stall.Should().BeNull();
+    }
+
     [Fact]
     public void Log_ThatHangsWithoutWork_IsNoStall()
     {
@@ -80,9 +102,10 @@ public sealed class StallTests
 
     /// <summary>The thread of the ticks goes on while the store writes a batch, here for three seconds.</summary>
     [Theory]
-    [InlineData(1, true)]
-    [InlineData(300, false)]
-    public void StoreWrite_ThatTakesLong_IsAStallOnlyIfItsBatchIsSmall(int keys, bool isStall)
+    [InlineData(1, false, true)]
+    [InlineData(300, false, false)]
+    [InlineData(300, true, true)]
+    public void StoreWrite_ThatTakesLong_IsAStallUnlessItChangesManyKeys(int keys, bool onlyLooks, bool isStall)
     {
         var cluster = TestCluster.Found(1, seed: 1, static options => options with { StepAllowance = TimeSpan.FromMilliseconds(10) });
         var member = cluster.Leader();
@@ -100,7 +123,10 @@ public sealed class StallTests
             }
         };
         var all = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
-        cluster.AwaitOk(member, member.Propose(CommandKind.DeleteRange, all.ToByteArray()));
+        var first = new RangeRequest { Key = all.Key, RangeEnd = all.RangeEnd, Limit = 1 };
+        var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("a") } } } };
+        txn.Success.Add(onlyLooks ? new RequestOp { RequestRange = first } : new RequestOp { RequestDeleteRange = all });
+        cluster.AwaitOk(member, member.Propose(CommandKind.Txn, txn.ToByteArray()));
         found.Should().HaveCount(30);
         (found[^1]?.Kind).Should().Be(isStall ? StallKind.Apply : null);
     }

@@ -326,8 +326,9 @@ internal sealed class KvServer : IAsyncDisposable
         _quorum.OnTick(now, _node.Status);
         _stalls.OnTick(now, _node.Stall);
         _corruptLeader!.OnTick();
+        // As a group, because the thread of a single command may have to wait for the disk.
         if (_gate!.OnTick(now) is { } command)
-            _node.TryPropose(RequestId.None, command);
+            _node.TryPropose([new Proposal(RequestId.None, command)]);
         if (_wasToldRemoved || _gate.OwnFault is not null || _node.Status is { IsRemoved: true } or { Quarantine: not null })
             _noMember.TrySetResult();
     }

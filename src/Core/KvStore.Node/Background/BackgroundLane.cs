@@ -46,6 +46,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _copies = copies;
     }
 
+    public required WorkMeter Meter { get; init; }
+
     /// <summary>Ticks before this time can skip this lane. Any thread.</summary>
     public Instant RestsUntil => new(Volatile.Read(ref _restsUntil));
 
@@ -64,6 +66,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _to.Consensus.Flush();
         _to.Apply.Flush();
         Volatile.Write(ref _restsUntil, NextTick().Ticks);
+        Meter.EndBatch();
     }
 
     /// <summary>Call this after the lanes have ended. Closes unfinished stores; they are in the catalog, and the next start removes them.</summary>

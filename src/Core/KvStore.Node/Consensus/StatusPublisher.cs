@@ -75,6 +75,7 @@ internal sealed class StatusPublisher
             LeaderLostAt = _leader.IsNone && _leaderChanges > 0 ? _leaderSince : null,
             Peers = _peers,
             IsPersisting = raft.IsPersisting,
+            IsInstalling = raft.Installing is not null,
             IsPublished = isPublished,
             IsRemoved = IsRemoved,
             IsLeaving = raft.IsLeaving,

@@ -15,6 +15,7 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
         StallKind.Log => "log",
         StallKind.Apply => "apply",
         StallKind.Watch => "watch",
+        StallKind.Snapshot => "snapshot",
         StallKind.Backlog => "backlog",
         _ => "commit",
     };
@@ -28,6 +29,7 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
         StallKind.Log => "the write-ahead log has not synced",
         StallKind.Apply => "applying to the store has not advanced",
         StallKind.Watch => "sending events to watchers has not advanced",
+        StallKind.Snapshot => "storing the leader's snapshot has not advanced",
         StallKind.Backlog => "too many entries have waited to be applied",
         _ => "no majority has stored new entries",
     };
@@ -41,6 +43,9 @@ public enum StallKind
     Log,
     Apply,
     Watch,
+
+    /// <summary>The Background lane, while this member needs it to catch up. Its other work can wait.</summary>
+    Snapshot,
 
     /// <summary>The Apply lane advances, but is so far behind that all writes are refused.</summary>
     Backlog,

@@ -1,7 +1,9 @@
 namespace KvStore.Node;
 
 /// <summary>Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.</summary>
-internal sealed class StallTimer(NodeOptions options)
+/// <param name="options">The election timeout, and the allowance for each step.</param>
+/// <param name="patience">Further time that this part always gets.</param>
+internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
 {
     /// <summary>For so many election timeouts, a part that was late counts as slow, unless it does other work in time.</summary>
     private const int SlowTimeouts = 10;
@@ -23,7 +25,7 @@ internal sealed class StallTimer(NodeOptions options)
     private bool IsLate => _still - Allowance >= options.ElectionTimeout / 2;
 
     /// <summary>One call can follow many steps, and do work for each: a sort, or the write of a batch.</summary>
-    private TimeSpan Allowance => options.StepAllowance * _last.Steps;
+    private TimeSpan Allowance => patience + (options.StepAllowance * _last.Steps);
 
     public void Tick(TimeSpan passed, bool hasWork, (long Batches, long Steps) reading)
     {

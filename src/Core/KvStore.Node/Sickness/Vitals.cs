@@ -16,16 +16,22 @@ namespace KvStore.Node;
 /// </remarks>
 internal sealed class Vitals
 {
+    /// <summary>The last step of receiving a snapshot flushes a whole memory table, and its steps are not counted.</summary>
+    private const int SnapshotTimeouts = 5;
+
     private readonly NodeOptions _options;
     private readonly StallTimer[] _timers = new StallTimer[(int)StallKind.Commit + 1];
     private long _tickedAt;
+
+    // The number of the Background lane's batches when the last part of a snapshot arrived.
+    private long _partArrivedAt = -1;
     private volatile Verdict _verdict = Verdict.Sound;
 
     public Vitals(NodeOptions options)
     {
         _options = options;
         for (var i = 0; i < _timers.Length; i++)
-            _timers[i] = new StallTimer(options);
+            _timers[i] = new StallTimer(options, options.ElectionTimeout * ((StallKind)i == StallKind.Snapshot ? SnapshotTimeouts - 1 : 0));
     }
 
     public WorkMeter Consensus { get; } = new();
@@ -36,12 +42,17 @@ internal sealed class Vitals
 
     public WorkMeter Watch { get; } = new();
 
+    public WorkMeter Background { get; } = new();
+
     public Fitness Fitness => _verdict.Fitness;
 
     /// <summary>The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.</summary>
     public Stall? StallAt(Instant now) => now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
         ? new Stall(StallKind.Consensus, silence)
         : _verdict.Stall;
+
+    /// <summary>Call this before the part is posted. Any thread.</summary>
+    public void OnSnapshotPart() => Volatile.Write(ref _partArrivedAt, Background.Reading.Batches);
 
     public void Tick(Instant now, NodeStatus status)
     {
@@ -54,6 +65,8 @@ internal sealed class Vitals
         Timer(StallKind.Log).Tick(passed, status.IsPersisting, Log.Reading);
         Timer(StallKind.Apply).Tick(passed, hasWork: true, Apply.Reading);
         Timer(StallKind.Watch).Tick(passed, hasWork: true, Watch.Reading);
+        var hasPart = !status.IsLeader && Volatile.Read(ref _partArrivedAt) == Background.Reading.Batches;
+        Timer(StallKind.Snapshot).Tick(passed, hasPart || status.IsInstalling, (Background.Reading.Batches, Apply.Reading.Steps));
         Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
         Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
         var (fitness, stall) = (JudgeFitness(), FirstStall());
