@@ -69,6 +69,14 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     }
 
     [Fact]
+    public void Manifest_TornWithAHole_Opens()
+    {
+        var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;
+        File.AppendAllBytes(manifest, [.. new byte[512], .. Enumerable.Repeat((byte)0x77, 100)]);
+        ReadsRightOrThrowsCorrupt(mayBeEmpty: false).Should().BeTrue();
+    }
+
+    [Fact]
     public async Task Manifest_WithTheTypeOfARecycledLog_IsCorruptAndDoesNotHang()
     {
         var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;

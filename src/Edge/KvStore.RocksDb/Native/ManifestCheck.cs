@@ -29,6 +29,9 @@ internal static class ManifestCheck
         {
             for (var at = 0; at + HeaderBytes <= read; at += HeaderBytes + BinaryPrimitives.ReadUInt16LittleEndian(block.AsSpan(at + LengthAt)))
             {
+                // A loss of power can leave zeros before later bytes. RocksDB skips the rest of such a block.
+                if (block.AsSpan(at + LengthAt, HeaderBytes - LengthAt).IndexOfAnyExcept((byte)0) < 0)
+                    break;
                 if (block[at + TypeAt] > TypeMax)
                     throw new StorageException(StorageFailure.Corrupt, $"{path} is damaged: invalid record at offset {file.Position - read + at}");
             }
