@@ -48,6 +48,7 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         await _proxy.Client.PutAsync("k");
         (await RevisionAsync(Paths.RangeStream, _serializable)).Should().Be(2);
         (await RevisionAsync(Paths.Txn, new TxnRequest { Success = { new RequestOp { RequestRange = _serializable } } })).Should().Be(2);
+        (await RevisionAsync(Paths.Txn, new TxnRequest { Compare = { new Compare { Key = Bytes("k") } } })).Should().Be(2);
     }
 
     private async Task<long> RevisionAsync(string path, IMessage request)
@@ -67,7 +68,7 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         var isSerializable = path switch
         {
             Paths.Range or Paths.RangeStream => RangeRequest.Parser.ParseFrom(request).Serializable,
-            Paths.Txn => TxnRequest.Parser.ParseFrom(request).Success[0].RequestRange.Serializable,
+            Paths.Txn => TxnRequest.Parser.ParseFrom(request).Success.All(static operation => operation.RequestRange.Serializable),
             _ => false,
         };
         var response = new RangeResponse { Header = new ResponseHeader { Revision = isSerializable ? 1 : _revision } };

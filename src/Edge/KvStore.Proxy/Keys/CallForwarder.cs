@@ -25,12 +25,14 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             throw EtcdErrors.TooManyRequests.ToException();
         try
         {
-            var answer = await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
+            var answer = options.OrdersReads && call.Method.Path == Paths.Txn && TxnRequest.Parser.ParseFrom(request) is { Success: [], Failure: [] } txn
+                ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
+                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
             if (call.Method.Service is "etcdserverpb.KV" or "etcdserverpb.Lease" or "v3lockpb.Lock" or "v3electionpb.Election")
                 OnRevision(RevisionOf(answer));
             return answer;
         }
-        catch (GrpcException failure) when (changed.Count > 0 && failure.HidesOutcome())
+        catch (GrpcException failure) when (call.MayHaveEffect && failure.HidesOutcome())
         {
             throw new GrpcException(GrpcCall.OutcomeUnknown, inner: failure);
         }
@@ -84,6 +86,17 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         foreach (var operation in txn.Success.Concat(txn.Failure))
             operation.RequestRange?.Serializable = false;
         return txn.ToByteArray();
+    }
+
+    /// <summary>A transaction that only compares is serializable. A cheap read, whose result is dropped, makes it linearizable.</summary>
+    private async Task<byte[]> CompareInOrderAsync(GrpcCall call, TxnRequest txn, CancellationToken cancellationToken)
+    {
+        // The caller may read this key, or the comparison would be refused, too.
+        if (txn.Compare.Count > 0)
+            txn.Success.Add(new RequestOp { RequestRange = new RangeRequest { Key = txn.Compare[0].Key, CountOnly = true } });
+        var response = TxnResponse.Parser.ParseFrom(await SendAsync(call, txn.ToByteArray(), cancellationToken).ConfigureAwait(false));
+        response.Responses.Clear();
+        return response.ToByteArray();
     }
 
     private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
