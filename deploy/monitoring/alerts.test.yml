@@ -41,6 +41,9 @@ tests:
       - {series: 'up{job="kvstore-added", instance="a"}', values: 1x4}
       - {series: 'etcd_network_known_peers{job="kvstore-added", instance="a", Remote="1"}', values: 1x4}
       - {series: 'etcd_network_known_peers{job="kvstore-added", instance="a", Remote="2"}', values: _ 1x3}
+      - {series: 'up{job="kvstore-proxy", instance="a"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-proxy", instance="a", Remote="1"}', values: 1x4}
+      - {series: 'etcd_network_known_peers{job="kvstore-proxy", instance="a", Remote="2"}', values: 1x4}
       - {series: 'up{job="shop", instance="a"}', values: 1 stale}
     promql_expr_test:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})

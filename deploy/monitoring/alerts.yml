@@ -8,7 +8,8 @@ groups:
       - record: job:targets:max1d
         expr: max_over_time(count by (job) (up{job=~".*(kvstore|etcd).*"})[1d:1m])
       - record: job:members:count
-        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers{job=~".*(kvstore|etcd).*"})) or job:targets:max1d
+        # A gRPC proxy shows the metrics of a member.
+        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers{job=~".*(kvstore|etcd).*", job!~".*proxy.*"})) or job:targets:max1d
       # Without members that are new, and not yet targets.
       - record: job:scraped_members:count
         expr: job:members:count < job:targets:max1d or job:targets:max1d
