@@ -39,7 +39,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         Applier MakeApplier(OpenStore store) => new(store.Mvcc, store.Store, options.Applier, platform.Trace);
         var restored = MemberRestore.Open(platform, options, plan, MakeApplier);
         var self = restored.Identity.Member;
-        Opened = OpenedData.Of(restored, plan);
+        Opened = OpenedData.Of(restored, plan, options);
         _log = restored.Log;
         _trace = platform.Trace;
         _clock = platform.Now;

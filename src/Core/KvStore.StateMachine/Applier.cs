@@ -205,6 +205,9 @@ public sealed class Applier
             return new Reply { Error = EtcdErrors.MalformedRequest };
         _response.Body.Clear();
         var error = _cluster.ApplyMembership(change, _response.Body);
+        // With --force-new-cluster, the operator has chosen whose data is right. The alarm would keep new members from getting it (C15).
+        if (error is null && change.Forced)
+            _alarms.Clear(new Alarm(AlarmKind.Corrupt, MemberId.None));
         // The Cluster service has revision 0 in its response headers.
         return new Reply
         {

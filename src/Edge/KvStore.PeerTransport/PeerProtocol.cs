@@ -16,6 +16,9 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
 
     public const string RemovedText = "the member has been permanently removed from the cluster";
 
+    /// <summary>Part of the protocol: a refusal has only a code and a text, and all releases begin this one with these words.</summary>
+    private const string OtherClusterText = "cluster ID mismatch";
+
     internal const string ClusterHeader = "kv-cluster";
     internal const string FromHeader = "kv-from";
     internal const string ToHeader = "kv-to";
@@ -35,6 +38,10 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
 
     /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>. Older releases send none.</summary>
     public string? Introduction { get; init; }
+
+    /// <summary>True if the refusal comes from a member of a cluster with another ID.</summary>
+    public static bool IsFromOtherCluster(GrpcStatus refusal) =>
+        refusal.Code == StatusCode.FailedPrecondition && refusal.Message.StartsWith(OtherClusterText, StringComparison.Ordinal);
 
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
         new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls) { FrameBytesMax = options.FrameBytesMax, Features = PeerFeatures.All };
@@ -82,7 +89,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         if (Version != ProtocolVersion)
             return Refuse($"peer protocol version mismatch: remote {Version.ToString(CultureInfo.InvariantCulture)}, local {ProtocolVersion.ToString(CultureInfo.InvariantCulture)}");
         if (Cluster != us.Cluster)
-            return Refuse($"cluster ID mismatch: remote {Cluster}, local {us.Cluster}");
+            return Refuse($"{OtherClusterText}: remote {Cluster}, local {us.Cluster}");
         if (To != us.Self)
             return Refuse($"member ID mismatch: sent to {To}, this is {us.Self}");
         return From == us.Self || From.IsNone ? Refuse($"member ID {From} cannot be a peer of {us.Self}") : GrpcStatus.OK;

@@ -134,6 +134,21 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().BeEmpty();
     }
 
+    /// <summary>The alarm forbids compactions, so no later one would start a check.</summary>
+    [Fact]
+    public async Task CheckOfCompaction_NoMajorityAgrees_IsRepeatedUntilOneDoes()
+    {
+        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = _own.HashRevision, Physical = true });
+        _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest { Revision = _own.HashRevision });
+        Answer(other: null, third: _own.Hash + 1, compacted: _own.CompactRevision);
+        await _check.CheckAsync(atCompaction: true, default);
+        _check.HasNewCompaction().Should().BeTrue();
+        _host.Peers.Answer = (to, _, _) => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
+        await _check.CheckAsync(atCompaction: true, default);
+        _told.Should().Equal(MemberId.None, Third);
+        _check.HasNewCompaction().Should().BeFalse();
+    }
+
     [Fact]
     public async Task Start_AnotherDiffers_IsNotSound()
     {

@@ -1,3 +1,7 @@
+using Google.Protobuf;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+
 namespace KvStore.Node.Tests;
 
 /// <summary>C4: a member whose others are lost begins again alone, with everything that was acknowledged.</summary>
@@ -95,6 +99,53 @@ public sealed class ForcedClusterTests
         member.Start();
         cluster.Until(() => member.IsAlive && member.Status.IsLeader, "the member leads");
         member.Status.Members.Should().ContainSingle().Which.PeerUrls.Should().Equal("http://elsewhere:2380");
+    }
+
+    /// <summary>C15: with that alarm, the member would send its data to no new member.</summary>
+    [Fact]
+    public void AlarmCorrupt_ThatNamesNoMember_IsCleared()
+    {
+        var isForced = false;
+        var cluster = TestCluster.Found(3, seed: 52, options => options with { ForcesNewCluster = isForced });
+        var survivor = cluster.Leader();
+        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt };
+        cluster.AwaitOk(survivor, survivor.Propose(StateMachine.CommandKind.Alarm, alarm.ToByteArray()));
+        survivor.Plan = BootstrapPlan.Restart;
+        foreach (var forced in new[] { true, false })
+        {
+            foreach (var member in cluster.Members.Where(member => member.IsAlive))
+                member.LosePower();
+            isForced = forced;
+            survivor.Start();
+            cluster.Until(() => survivor.Status.IsLeader, "the survivor leads");
+            cluster.AwaitOk(survivor, survivor.Put("after", "x"));
+        }
+    }
+
+    /// <summary>The first start with the flag dies before it has stored the new ID.</summary>
+    [Fact]
+    public void HistoryId_IsNewAfterARetry_AndStaysWhileTheFlagIsLeftSet()
+    {
+        var (isForced, prng) = (false, new Prng(1));
+        var cluster = TestCluster.Found(3, seed: 53, options => options with { ForcesNewCluster = isForced });
+        var survivor = cluster.Leader();
+        var old = new Acquaintances(null, survivor.Node!.Opened, prng).ToStore();
+        old.History = 7;
+        foreach (var member in cluster.Members)
+            member.LosePower();
+        isForced = true;
+        survivor.Plan = BootstrapPlan.Restart;
+        survivor.Start();
+
+        survivor.LosePower();
+        survivor.Start();
+        var retried = new Acquaintances(old, survivor.Node.Opened, prng);
+        retried.History.Should().NotBe(old.History).And.NotBe(0);
+        cluster.Until(() => survivor.Status.IsLeader, "the survivor leads");
+
+        survivor.LosePower();
+        survivor.Start();
+        new Acquaintances(retried.ToStore(), survivor.Node.Opened, prng).History.Should().Be(retried.History);
     }
 
     /// <summary>It dies at any store call of the beginning: the next start with the flag ends the same.</summary>

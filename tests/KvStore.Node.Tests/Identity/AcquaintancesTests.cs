@@ -37,6 +37,57 @@ public sealed class AcquaintancesTests
     }
 
     [Fact]
+    public void LateFounder_ThatMetAnEmptiedMemberFirst_TakesTheDirectoryThatTheHistoryKnows()
+    {
+        var members = Found(5, _prng);
+        Run(First, members[..3]);
+        var (emptied, late) = (Found(5, _prng)[0], members[3]);
+        emptied.Apply(9);
+        late.Meet(emptied).Should().Be(Admitted);
+        late.Meet(members[1]).Should().Be(Admitted);
+        Both(members[0], late).Should().Be((Admitted, Admitted));
+        Both(late, emptied).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
+    }
+
+    [Fact]
+    public void UpgradedMember_ThatLearnsTheHistory_KeepsTheDirectoriesThatItKnows()
+    {
+        var (members, emptied) = (Upgrade(3, _prng), Found(3, _prng)[2]);
+        members[0].Meet(members[2]);
+        Run(First, members[1], emptied);
+        members[0].Meet(members[1]).Should().Be(Admitted);
+        members[0].Meet(emptied).Should().Be(DirectoryIsNew);
+    }
+
+    [Fact]
+    public void Member_WhoseVotersAnswerForAnotherCluster_IsOutvoted()
+    {
+        var members = Found(3, _prng);
+        var (known, status) = (members[0].Known, members[0].Status);
+        known.OnAnswer(members[1].Id, isOfOtherCluster: true);
+        known.IsOutvoted(status).Should().BeFalse();
+        known.OnAnswer(members[2].Id, isOfOtherCluster: true);
+        known.IsOutvoted(status).Should().BeTrue();
+        known.OnAnswer(members[2].Id, isOfOtherCluster: false);
+        known.IsOutvoted(status).Should().BeFalse();
+    }
+
+    /// <summary>If the file cannot be written, members that it already has must still connect.</summary>
+    [Fact]
+    public void Peer_WaitsOnlyForItsOwnIdAndTheHistory()
+    {
+        var members = Found(3, _prng);
+        var known = members[0].Known;
+        members[0].Meet(members[1]);
+        var stored = known.Changes;
+        members[0].Meet(members[2]);
+        known.NeededFor(members[1].Id).Should().BeInRange(1, stored);
+        known.NeededFor(members[2].Id).Should().BeGreaterThan(stored);
+        known.Update(members[0].Status with { History = First });
+        known.NeededFor(members[1].Id).Should().Be(known.Changes);
+    }
+
+    [Fact]
     public void AddedMember_ThatJoinsAgainWithoutItsData_IsRefused()
     {
         var members = Found(3, _prng);

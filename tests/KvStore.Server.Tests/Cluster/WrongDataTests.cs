@@ -96,9 +96,7 @@ public sealed class WrongDataTests : IDisposable
         foreach (var member in _members[..2])
         {
             Directory.Delete(DirectoryOf(member), recursive: true);
-            await CtlAsync(
-                member, "snapshot", "restore", backup, "--data-dir", DirectoryOf(member), "--name", member.Name,
-                "--initial-cluster", FlagOf(member, "--initial-cluster"), "--initial-advertise-peer-urls", FlagOf(member, "--initial-advertise-peer-urls"));
+            await RestoreAsync(member, backup);
         }
 
         await StartAsync(_members[..2]);
@@ -111,10 +109,24 @@ public sealed class WrongDataTests : IDisposable
 
         await old.UntilLoggedAsync("opened the client ports");
         (await StatusAsync(old)).Header.ClusterId.Should().Be((await StatusAsync(_members[0])).Header.ClusterId);
-        using var channel = Connect(old);
-        (await Awaiting(() => channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser)).Should().ThrowExactlyAsync<GrpcException>())
-            .WithMessage("etcdserver: no leader");
+        await AssertServesNoKeysAsync(old);
         (await GetAsync(_members[0])).Should().Be("backup");
+    }
+
+    [Fact]
+    public async Task RestoredMember_WhoseVotersAreOfAnotherCluster_ServesSnapshotsButNoKeys()
+    {
+        var restored = _members[2];
+        await StartAsync(_members[..2]);
+        var backup = _folder.Combine("backup.db");
+        await CtlAsync(_members[0], "snapshot", "save", backup);
+        await RestoreAsync(restored, backup, "--initial-cluster-token", "restored");
+        restored.Start();
+        await restored.UntilLoggedAsync("opened the client ports");
+
+        (await StatusAsync(restored)).Errors.Should().Equal("etcdserver: no leader");
+        await CtlAsync(restored, "snapshot", "save", _folder.Combine("last.db"));
+        await AssertServesNoKeysAsync(restored);
     }
 
     [Fact]
@@ -176,6 +188,20 @@ public sealed class WrongDataTests : IDisposable
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().Contain(reason).And.NotContain("ready to serve");
     }
+
+    private static async Task AssertServesNoKeysAsync(ServerProcess member)
+    {
+        using var channel = Connect(member);
+        (await Awaiting(() => channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser)).Should().ThrowExactlyAsync<GrpcException>())
+            .WithMessage("etcdserver: no leader");
+    }
+
+    private static Task RestoreAsync(ServerProcess member, string backup, params string[] flags) => CtlAsync(
+        member,
+        [
+            "snapshot", "restore", backup, "--data-dir", DirectoryOf(member), "--name", member.Name, "--initial-cluster", FlagOf(member, "--initial-cluster"),
+            "--initial-advertise-peer-urls", FlagOf(member, "--initial-advertise-peer-urls"), .. flags,
+        ]);
 
     private static GrpcChannel Connect(ServerProcess member) => new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
 

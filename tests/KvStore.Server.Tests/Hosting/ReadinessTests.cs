@@ -60,7 +60,8 @@ public sealed class ReadinessTests
             _ => _published with { Leader = MemberId.None },
         };
         await new Readiness(Status, () => default)
-            .UntilReadyOrStrandedAsync(new TaskCompletionSource().Task, TimeSpan.FromMilliseconds(20), TimeProvider.System).WaitAsync(_patience);
+            .UntilReadyOrStrandedAsync(new TaskCompletionSource().Task, () => true, TimeSpan.FromMilliseconds(20), TimeProvider.System)
+            .WaitAsync(_patience);
         looks.Should().BeGreaterThan(30);
     }
 

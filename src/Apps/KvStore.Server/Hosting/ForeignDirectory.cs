@@ -16,11 +16,12 @@ internal static class ForeignDirectory
     public static void Refuse(NodeStatus status, string name, IReadOnlyList<string> peerUrls)
     {
         var described = status.Members.FirstOrDefault(member => member.Name == name && member.PeerUrls.Intersect(peerUrls, StringComparer.Ordinal).Any());
-        if (described is null || described.Id == status.Self)
+        // A member that has joined applies the log from its beginning. Until it finds itself there, it may find the member that it replaces.
+        var owner = status.Members.FirstOrDefault(member => member.Id == status.Self);
+        if (described is null || owner is null || described.Id == status.Self)
             return;
-        var owner = status.Members.FirstOrDefault(member => member.Id == status.Self)?.Name;
         throw new StartException(
-            $"the data directory belongs to member {status.Self} ({owner}), but the flags describe member {described.Id} ({name}); "
+            $"the data directory belongs to member {status.Self} ({owner.Name}), but the flags describe member {described.Id} ({name}); "
             + "put its own directory back, or remove it from the cluster and add it again with an empty data directory");
     }
 }

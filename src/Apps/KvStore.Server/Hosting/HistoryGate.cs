@@ -12,7 +12,7 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Keeps out peers of another history, and peers that have lost data: it applies the rules of <see cref="Acquaintances"/> to connections,
-/// and stores what they learn. The file is written on a thread of its own. Only a peer that brings a new ID waits for it. Any thread.
+/// and stores what they learn. The file is written on a thread of its own. A peer waits only for its own ID and the history's. Any thread.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
@@ -97,13 +97,16 @@ internal sealed class HistoryGate : IPeerGate
         if (!TryDecode(from, introduction, out var peer))
             return Invalid;
         GrpcStatus answer;
-        long needed;
+        long needed, learned;
         lock (_lock)
         {
+            var before = _known.LastNewId;
             answer = _ownFault is { } fault ? Refuse(fault) : Answer(_known.Meet(from, peer, _status()), from, peer);
-            needed = _known.LastNewId;
+            (needed, learned) = (_known.NeededFor(from), _known.LastNewId > before ? _known.LastNewId : 0);
         }
 
+        if (learned > needed)
+            _ = SaveUpTo(learned);
         // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had voted.
         while (answer.IsOK && SaveUpTo(needed) is { } saving)
         {
@@ -112,6 +115,13 @@ internal sealed class HistoryGate : IPeerGate
         }
 
         return answer;
+    }
+
+    /// <summary>Call this when a peer has accepted a stream of this member, or refused it.</summary>
+    public void OnAnswer(MemberId peer, GrpcStatus answer)
+    {
+        lock (_lock)
+            _known.OnAnswer(peer, PeerHandshake.IsFromOtherCluster(answer));
     }
 
     /// <summary>Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.</summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvStore.Api;
+using KvStore.Grpc;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
@@ -251,7 +252,12 @@ internal sealed class KvServer : IAsyncDisposable
     private PeerEvents PeerObservers()
     {
         var events = PeerLog.Events(_logger, _metrics.Peers, () => _wasToldRemoved = true);
-        return events with { OnRoundTrip = events.OnRoundTrip + ((peer, _) => _quorum.OnProbeAnswered(peer, _clock.Now)) };
+        return events with
+        {
+            OnRoundTrip = events.OnRoundTrip + ((peer, _) => _quorum.OnProbeAnswered(peer, _clock.Now)),
+            OnConnected = events.OnConnected + ((peer, _) => _gate!.OnAnswer(peer, GrpcStatus.OK)),
+            OnRefusedByPeer = events.OnRefusedByPeer + _gate!.OnAnswer,
+        };
     }
 
     /// <summary>A removed leader is heard while it leads (RAFT-16). The messages of any other removed member are ignored.</summary>
@@ -277,9 +283,10 @@ internal sealed class KvServer : IAsyncDisposable
         {
             var readiness = new Readiness(() => node.Status, () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex));
             var ready = readiness.WaitAsync(_stopping.Token);
-            await (node.Opened.HasHadLeader
-                ? readiness.UntilReadyOrStrandedAsync(ready, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System)
-                : ready).ConfigureAwait(false);
+            // A restored member normally waits for the others to start.
+            bool MayBeStranded() => node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted);
+            await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System)
+                .ConfigureAwait(false);
             var isStranded = !ready.IsCompleted;
             if (isStranded)
                 ForeignDirectory.Refuse(node.Status, _options.Name, _options.AdvertisePeer);

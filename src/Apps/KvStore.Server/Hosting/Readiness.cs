@@ -27,9 +27,10 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     /// then be the last that is left, and the operator must be able to see and save it.
     /// </summary>
     /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
+    /// <param name="mayBeStranded">False while the member must go on waiting for a leader.</param>
     /// <param name="patience">How long the member must have been without a leader.</param>
     /// <param name="time">The clock.</param>
-    public async Task UntilReadyOrStrandedAsync(Task ready, TimeSpan patience, TimeProvider time)
+    public async Task UntilReadyOrStrandedAsync(Task ready, Func<bool> mayBeStranded, TimeSpan patience, TimeProvider time)
     {
         using var poll = new PeriodicTimer(patience / 10, time);
         var since = time.GetTimestamp();
@@ -38,7 +39,7 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
             var now = status();
             if (now.HasLeader)
                 since = time.GetTimestamp();
-            else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= patience)
+            else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= patience && mayBeStranded())
                 return;
         }
 

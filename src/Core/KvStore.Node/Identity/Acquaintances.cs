@@ -9,8 +9,8 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>
 /// Members introduce themselves with all that they know, so knowledge also reaches members that were down or joined later. It only
-/// grows: the first directory that is known for a member stays, and its applied index never falls. A member of an older release sends
-/// no introduction, so it can hardly be checked.
+/// grows: the first directory that a history knows for a member stays, and its applied index never falls. A member of an older release
+/// sends no introduction, so it can hardly be checked.
 /// </remarks>
 public sealed class Acquaintances
 {
@@ -27,6 +27,14 @@ public sealed class Acquaintances
     /// <summary>The peers whose last introduction showed another history.</summary>
     private readonly HashSet<MemberId> _foreign = [];
 
+    /// <summary>The peers at whose address a member of a cluster with another ID answers.</summary>
+    private readonly HashSet<MemberId> _ofOtherCluster = [];
+
+    /// <summary>The value of <see cref="Changes"/> when a member's directory was learned in this run.</summary>
+    private readonly Dictionary<ulong, long> _directoryChanges = [];
+
+    private long _historyChange;
+
     /// <param name="stored">The content of the <see cref="IdentityFile"/>, or null.</param>
     /// <param name="opened">What the start found.</param>
     /// <param name="prng">The source of new IDs.</param>
@@ -38,7 +46,11 @@ public sealed class Acquaintances
         var isOwn = stored?.Member == opened.Self.Value && !opened.IsNew
             && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
         _own = isOwn ? stored!.Clone() : Begin(opened, prng);
-        if (opened.BeginsAlone && (opened.WasForced || _own.History == 0))
+        // An earlier start may have removed the other members, and died before it wrote the file.
+        var wasForced = opened.WasForced || opened.RemovedIfForced > _own.RemovedWhenForced;
+        if (wasForced)
+            _own.RemovedWhenForced = opened.RemovedIfForced;
+        if (wasForced || (opened.BeginsAlone && _own.History == 0))
             _own.History = NewId(prng);
     }
 
@@ -48,11 +60,14 @@ public sealed class Acquaintances
     /// <summary>Counts all changes of <see cref="ToStore"/>.</summary>
     public long Changes { get; private set; }
 
-    /// <summary>The value of <see cref="Changes"/> when an ID was last learned. That change must be stored before a peer is listened to.</summary>
+    /// <summary>The value of <see cref="Changes"/> when an ID was last learned.</summary>
     public long LastNewId { get; private set; }
 
     /// <summary>A random ID, which is never 0.</summary>
     public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
+
+    /// <summary>The change that must be stored before the peer is listened to: it has the peer's directory and the history.</summary>
+    public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
     public Introduction ToStore() => _own.Clone();
 
@@ -140,14 +155,23 @@ public sealed class Acquaintances
         return isJoining && peer.History != 0 && ofUs is not { IsListed: true } ? PeerVerdict.NotYet : PeerVerdict.Admitted;
     }
 
-    /// <summary>True if this member has no leader, and so many voters are of another history that it cannot get one.</summary>
+    /// <summary>Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.</summary>
+    public void OnAnswer(MemberId peer, bool isOfOtherCluster)
+    {
+        if (isOfOtherCluster)
+            _ofOtherCluster.Add(peer);
+        else
+            _ofOtherCluster.Remove(peer);
+    }
+
+    /// <summary>True if this member has no leader, and so many voters are of another history or cluster that it cannot get one.</summary>
     public bool IsOutvoted(NodeStatus status)
     {
         var (voters, foreign) = (0, 0);
         foreach (var member in status.Members)
         {
             voters += member.IsLearner ? 0 : 1;
-            foreign += !member.IsLearner && _foreign.Contains(member.Id) ? 1 : 0;
+            foreign += !member.IsLearner && (_foreign.Contains(member.Id) || _ofOtherCluster.Contains(member.Id)) ? 1 : 0;
         }
 
         return !status.HasLeader && foreign > 0 && voters - foreign <= voters / 2;
@@ -208,11 +232,26 @@ public sealed class Acquaintances
 
     private void Learn(Introduction peer, NodeStatus status)
     {
-        if (Find(peer, _own.Member) is { IsListed: true })
+        if (History == 0 && peer.History != 0 && Find(peer, _own.Member) is { IsListed: true })
+        {
             LearnHistory(peer.History);
+            if (!_opened.HasHadLeader && status.AppliedIndex <= _opened.LogEnd)
+                ForgetConflictsWith(peer);
+        }
+
         Learn(new Acquaintance { Member = peer.Member, Directory = peer.Directory, Applied = peer.Applied, Run = peer.Run }, status);
         foreach (var other in peer.Others)
             Learn(other, status);
+    }
+
+    /// <summary>A member that has not taken part yet may have met an emptied member. The history knows which directory is the right one.</summary>
+    private void ForgetConflictsWith(Introduction peer)
+    {
+        foreach (var known in _own.Others)
+        {
+            if (IsAnother(Find(peer, known.Member), known.Directory))
+                (known.Directory, known.Applied, known.Run) = (0, 0, 0);
+        }
     }
 
     private void LearnHistory(ulong history)
@@ -220,7 +259,7 @@ public sealed class Acquaintances
         if (History != 0 || history == 0)
             return;
         _own.History = history;
-        LastNewId = ++Changes;
+        _historyChange = LastNewId = ++Changes;
     }
 
     private void Learn(Acquaintance news, NodeStatus status)
@@ -231,7 +270,7 @@ public sealed class Acquaintances
         if (known.Directory == 0)
         {
             known.Directory = news.Directory;
-            LastNewId = ++Changes;
+            _directoryChanges[news.Member] = LastNewId = ++Changes;
         }
 
         if (known.Directory != news.Directory || news.Applied <= known.Applied)
@@ -248,7 +287,10 @@ public sealed class Acquaintances
         foreach (var known in _own.Others)
         {
             if (IsRemoved(status, known.Member) || (IsListed(status, member) && !IsListed(status, known.Member)))
+            {
+                _directoryChanges.Remove(known.Member);
                 return _own.Others.Remove(known);
+            }
         }
 
         return false;

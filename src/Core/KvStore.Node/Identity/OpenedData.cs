@@ -22,21 +22,25 @@ public sealed record OpenedData
     /// <summary>True if --force-new-cluster has just removed other members.</summary>
     public bool WasForced { get; init; }
 
+    /// <summary>How many members were ever removed, if --force-new-cluster is set and the store has no history ID. Otherwise 0.</summary>
+    public uint RemovedIfForced { get; init; }
+
     /// <summary>The revision of a restored snapshot that no leader has added anything to. Otherwise zero.</summary>
     public Revision RestoredAt { get; init; }
 
     /// <summary>The members of the restored cluster, if <see cref="RestoredAt"/> is set.</summary>
     public IReadOnlyList<MemberId> RestoredMembers { get; init; } = [];
 
-    internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan)
+    internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)
     {
         var raft = restored.Raft;
         var (end, term) = raft.Entries is [.., var last] ? (last.Index, last.Term) : (raft.Start.Index, raft.Start.Term);
         var hasHadLeader = term > FoundingLog.Term;
+        var cluster = restored.Applier.Cluster;
         // Only a restore writes the cluster's ID into a store.
-        var isRestored = !hasHadLeader && restored.Applier.Cluster.Id != default;
+        var isRestored = !hasHadLeader && cluster.Id != default;
         var members = new List<MemberId>();
-        foreach (var member in isRestored ? restored.Applier.Cluster.Members.Members : [])
+        foreach (var member in isRestored ? cluster.Members.Members : [])
             members.Add(member.Id);
         return new OpenedData
         {
@@ -46,6 +50,7 @@ public sealed record OpenedData
             HasHadLeader = hasHadLeader,
             BeginsAlone = restored.WasForced || members.Count == 1 || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
             WasForced = restored.WasForced,
+            RemovedIfForced = options.ForcesNewCluster && cluster.History == 0 ? (uint)cluster.Members.Removed.Count : 0,
             RestoredAt = isRestored ? restored.Store.Mvcc.Writer.Current : Revision.Zero,
             RestoredMembers = members,
         };

@@ -39,6 +39,16 @@ internal sealed class AlarmApplier
         }
     }
 
+    /// <summary>False if the alarm was not active.</summary>
+    public bool Clear(Alarm alarm)
+    {
+        if (!Table.Contains(alarm))
+            return false;
+        Table = Table.Without(alarm);
+        AlarmTable.Delete(_writer.Batch, alarm);
+        return true;
+    }
+
     // As in etcd, alarms are listed by kind, and the member in the request is ignored. Kind NONE lists all.
     private void List(AlarmKind kind, ByteWriter body)
     {
@@ -64,11 +74,8 @@ internal sealed class AlarmApplier
 
     private void Lower(Alarm alarm, ByteWriter body)
     {
-        if (!Table.Contains(alarm))
-            return;
-        Table = Table.Without(alarm);
-        AlarmTable.Delete(_writer.Batch, alarm);
-        Write(body, alarm);
+        if (Clear(alarm))
+            Write(body, alarm);
     }
 
     private static void Write(ByteWriter body, Alarm alarm)

@@ -84,8 +84,12 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
         // A member that was only a moment behind may now decide who is right.
         if (Different(node.Status, own, others) is [{ IsNone: true }])
             others = [.. others.UnionBy(await OthersAsync(own, took, stopping).ConfigureAwait(false), static other => other.Member)];
-        foreach (var corrupt in Different(node.Status, own, others))
+        var different = Different(node.Status, own, others);
+        foreach (var corrupt in different)
             await RaiseAsync(corrupt).ConfigureAwait(false);
+        // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
+        if (different is [{ IsNone: true }])
+            return;
         // Counts as done only if another member could be compared, or if there is none.
         if (atCompaction && (others.Any(other => other.Hash.CompactRevision == own.CompactRevision) || node.Status.Members.Count == 1))
             _checkedCompaction = new Revision(own.HashRevision);
