@@ -9,6 +9,9 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class CertificateFiles
 {
+    /// <summary>Large enough that a program, named by mistake, gets etcdctl's error.</summary>
+    private const int BytesMax = 64 << 20;
+
     /// <summary>Checks that the file contains at least one certificate, and only valid ones.</summary>
     public static void MustBeAuthorities(string file)
     {
@@ -45,9 +48,9 @@ internal static class CertificateFiles
         {
             using var reader = new StreamReader(file);
             var (text, block) = (new StringBuilder(), new char[4096]);
-            while (text.Length <= InputLimit.BytesMin && reader.Read(block) is > 0 and var length)
+            while (text.Length <= BytesMax && reader.Read(block) is > 0 and var length)
                 text.Append(block, 0, length);
-            return text.Length <= InputLimit.BytesMin ? text.ToString() : throw Unusable($"read {file}: file too large for certificates or a key");
+            return text.Length <= BytesMax ? text.ToString() : throw Unusable($"read {file}: file too large for certificates or a key");
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
         {
