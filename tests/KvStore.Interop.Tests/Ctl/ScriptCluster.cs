@@ -111,6 +111,9 @@ internal sealed partial class ScriptCluster : IDisposable
         var endpoints = words.SkipWhile(word => word != "--endpoints").Skip(1).FirstOrDefault("");
         if (!words.Contains("endpoint") && endpoints.Contains(',', StringComparison.Ordinal))
             text = Answering().Replace(text, "$1<any>");
+        // As in the other formats. A start has more entries if a member repeats one, and KvStore has one for the ID of its history.
+        if (words.Contains("status"))
+            text = RaftIndexes().Replace(text, "<number>$1<number>");
         if (words.Any(IsOfTls))
             text = LostConnection().Replace(text, "context deadline exceeded");
         return DigitsOfNew().Replace(LengthOfNew().Replace(text, "?"), " ");
@@ -168,6 +171,9 @@ internal sealed partial class ScriptCluster : IDisposable
     private static partial Regex Parts();
 
     /// <summary>An id is filled up with blanks.</summary>
+    [GeneratedRegex(@"(?<=false\W+2\W+)\d(\W+)\d(?!\d)")]
+    private static partial Regex RaftIndexes();
+
     [GeneratedRegex(" +(?=<new>)")]
     private static partial Regex DigitsOfNew();
 

@@ -13,8 +13,9 @@ public sealed class SmallHeapTests
     public async Task Writes_WithResponsesBeyondTheHeap_AreNeverRefusedOnceApplied_AndTheMemberServes()
     {
         using var folder = new TestFolder();
+        // Hexadecimal. A native program ignores the value if it begins with 0x.
         using var member = ServerProcess.OneMember("/usr/bin/env", folder.Combine("data"), "--unsafe-no-fsync")
-            .Behind("DOTNET_GCHeapHardLimit=0x8000000", Checkout.Server);
+            .Behind("DOTNET_GCHeapHardLimit=8000000", Checkout.Server);
         member.Start();
         await member.UntilReadyAsync();
         using var http = new HttpClient { BaseAddress = new Uri($"http://{member.Endpoint}/v3/kv/") };

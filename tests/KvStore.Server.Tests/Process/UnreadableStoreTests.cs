@@ -39,7 +39,8 @@ public sealed class UnreadableStoreTests
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        await Awaiting(() => http.GetAsync(new Uri($"http://{member.Endpoint}/readyz"))).Should().ThrowExactlyAsync<HttpRequestException>();
+        // The process ends without an answer. If its last lines take over a second, the check first says that the store does not answer.
+        await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz"))).Should().ThrowExactlyAsync<HttpRequestException>();
         await again.Process.WaitForExitAsync(Patience);
         again.Process.ExitCode.Should().Be(1);
         again.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal)).Which.Should().Contain(".sst");
