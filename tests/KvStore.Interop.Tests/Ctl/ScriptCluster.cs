@@ -113,7 +113,7 @@ internal sealed partial class ScriptCluster : IDisposable
             text = Answering().Replace(text, "$1<any>");
         // As in the other formats. A start has more entries if a member repeats one, and KvStore has one for the ID of its history.
         if (words.Contains("status"))
-            text = RaftIndexes().Replace(text, "<number>$1<number>");
+            text = RaftIndexes().Replace(text, "<number>");
         if (words.Any(IsOfTls))
             text = LostConnection().Replace(text, "context deadline exceeded");
         return DigitsOfNew().Replace(LengthOfNew().Replace(text, "?"), " ");
@@ -171,7 +171,7 @@ internal sealed partial class ScriptCluster : IDisposable
     private static partial Regex Parts();
 
     /// <summary>An id is filled up with blanks.</summary>
-    [GeneratedRegex(@"(?<=false\W+2\W+)\d(\W+)\d(?!\d)")]
+    [GeneratedRegex(@"(?<=false[^\da-z]+2[^\da-z]+(?:\d+[^\da-z]+)?)\d+")]
     private static partial Regex RaftIndexes();
 
     [GeneratedRegex(" +(?=<new>)")]
