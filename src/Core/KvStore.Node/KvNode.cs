@@ -70,9 +70,13 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
             new SnapshotReceiver(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(platform.Replies),
-            new StoreCopies(options, restored.Catalog, platform.Replies)) { Meter = Vitals.Background };
+            new StoreCopies(options, restored.Catalog, platform.Replies))
+        {
+            Meter = Vitals.Background,
+            BeforeAdopt = platform.BeforePromise,
+        };
 
-        _logHandler = new LogLane(_log, sender, logTo, Vitals.Log);
+        _logHandler = new LogLane(_log, sender, logTo, Vitals.Log, new FirstPromise(restored.Raft.HardState, platform.BeforePromise));
         _consensus = platform.Lanes.Create("consensus", options.ConsensusInboxMax, options.ConsensusBatchMax, consensusLane, LaneRunPolicy.AnyPoster);
         _logLane = platform.Lanes.Create("log", options.LogInboxMax, options.LogInboxMax, _logHandler, LaneRunPolicy.LoneCallers);
         _apply = platform.Lanes.Create("apply", options.ApplyInboxMax, options.ApplyBatchMax, applyLane, LaneRunPolicy.Callers);

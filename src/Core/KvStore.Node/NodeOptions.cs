@@ -279,7 +279,11 @@ public sealed record NodeOptions
         init;
     }
 
-    public string StoreDirectory => MemberDirectory + "/snap";
+    public string StoreDirectory
+    {
+        get => field ?? MemberDirectory + "/snap";
+        init;
+    }
 
     internal void Validate()
     {

@@ -25,6 +25,12 @@ public sealed record NodePlatform
     /// <summary>Called by the Apply lane for each entry, in the order of the log and before the entry's reply. Must not block or throw.</summary>
     public Action<AppliedEntry>? OnApplied { get; init; }
 
+    /// <summary>
+    /// Called before this run's first vote or entry, by the Log lane, and before each installed snapshot, by the Background lane. May
+    /// wait for the disk. An exception stops the member.
+    /// </summary>
+    public Action? BeforePromise { get; init; }
+
     /// <summary>The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time.</summary>
     public required Func<Instant> Now { get; init; }
 

@@ -12,6 +12,9 @@ public interface IFileSystem
     /// <summary>Opens an existing file for reading and writing. Throws <see cref="StorageFailure.NotFound"/> if it does not exist.</summary>
     IFile Open(string path);
 
+    /// <summary>Opens a file of another program. Needs no permission to write, and works while the file is locked.</summary>
+    IFile OpenForReading(string path) => Open(path);
+
     /// <summary>Creates an empty file, and replaces an existing one.</summary>
     IFile Create(string path);
 
@@ -34,6 +37,9 @@ public interface IFileSystem
 
     /// <summary>Locks a file exclusively until the result is disposed. Throws <see cref="StorageFailure.Locked"/> if another process holds the lock.</summary>
     IDisposable Lock(string path);
+
+    /// <summary>Like <see cref="Lock"/>, with the system's other kind of lock, which covers bytes. etcd uses it for its log.</summary>
+    IDisposable LockContents(string path) => Lock(path);
 }
 
 /// <summary>An open file. One owner at a time. <see cref="IFileSystem"/> describes how it may fail.</summary>

@@ -57,6 +57,9 @@ internal sealed class TestMember
     /// <summary>When the next process ticks for the first time.</summary>
     public TimeSpan FirstTickAfter { get; set; } = TickInterval;
 
+    /// <summary>What the server does with the directory before it starts the node.</summary>
+    public Func<NodePlatform, NodeOptions, (NodePlatform, NodeOptions)> BeforeStart { get; set; } = static (platform, options) => (platform, options);
+
     public bool IsAlive => Process.IsAlive;
 
     public NodeStatus Status => Node!.Status;
@@ -91,6 +94,7 @@ internal sealed class TestMember
             });
             Disk.CreateDirectory("data");
             Disk.SyncDirectory("/");
+            (platform, options) = BeforeStart(platform, options);
             Node = KvNode.Start(platform, options, Plan);
             _cluster.Network.Connect(Process, Node);
         });

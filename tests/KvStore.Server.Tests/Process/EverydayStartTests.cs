@@ -108,8 +108,8 @@ public sealed class EverydayStartTests
         member.Start();
         await member.Process.WaitForExitAsync(Patience);
         member.Process.ExitCode.Should().Be(1);
-        member.Process.Errors.Should().Contain($"{data} is the data directory of etcd");
-        member.Process.Errors.Should().Contain("kvctl snapshot save FILE");
+        member.Process.Errors.Should().Contain($"{data}/member/snap/db is a database of etcd, but {data}/member/wal has no log of etcd");
+        member.Process.Errors.Should().Contain("give --wal-dir as etcd had it");
         Describe(data).Should().Equal(before);
     }
 

@@ -21,14 +21,16 @@ internal static class DataDirectory
     /// <exception cref="StorageException">The data directory cannot be used.</exception>
     public static async Task<T> WithAsync<T>(Invocation call, Func<IFileSystem, IOrderedStoreProvider, NodeOptions, T> act)
     {
-        var options = Options(call.Line);
+        var files = new OsFileSystem();
+        var given = Options(call.Line);
+        var options = TakeoverFiles.IsTakenOver(files, given) ? TakeoverFiles.Converted(given) : given;
         var limit = call.Line.GetValue(Timeout);
         var started = Stopwatch.GetTimestamp();
         while (true)
         {
             try
             {
-                return act(new OsFileSystem(), new RocksOrderedStoreProvider(new RocksStoreOptions()), options);
+                return act(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), options);
             }
             catch (StorageException refused) when (refused.Failure == StorageFailure.Locked && (limit == TimeSpan.Zero || Stopwatch.GetElapsedTime(started) < limit))
             {
@@ -37,7 +39,8 @@ internal static class DataDirectory
         }
     }
 
-    private static NodeOptions Options(ParseResult flags)
+    /// <summary>The directories as the flags name them.</summary>
+    public static NodeOptions Options(ParseResult flags)
     {
         var options = new NodeOptions { DataDirectory = Path.GetFullPath(GoText.ToUnicode(flags.GetRequiredValue(Flag))) };
         return flags.GetRequiredValue(WalFlag) is { Length: > 0 } log ? options with { WalDirectory = Path.GetFullPath(GoText.ToUnicode(log)) } : options;

@@ -46,7 +46,12 @@ internal static class Bootstrap
         if (options.JoinsExistingCluster)
             return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop).ConfigureAwait(false);
         if (!hasLog)
-            await RefuseIfBootstrappedAsync(options, founding.Self, tls, stop).ConfigureAwait(false);
+        {
+            await Task.WhenAll(
+                EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop),
+                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)).ConfigureAwait(false);
+        }
+
         return founding;
     }
 
@@ -89,7 +94,11 @@ internal static class Bootstrap
             if (answer is not null && (isOver || answer.Members.Count == options.InitialCluster.Count))
                 return await JoinAsync(options, answer, logger, stop).ConfigureAwait(false);
             if (isOver)
+            {
+                await EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop).ConfigureAwait(false);
                 throw new StartException($"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}");
+            }
+
             await Task.Delay(JoinPause, stop).ConfigureAwait(false);
         }
     }

@@ -48,6 +48,8 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly DescriptorBudget _descriptors;
     private readonly QuorumLog _quorum;
     private readonly StallLog _stalls;
+    private readonly StartProbes _probes = new();
+    private Takeover? _takeover;
     private AuditLog? _audit;
     private KvNode? _node;
     private HistoryGate? _gate;
@@ -116,6 +118,7 @@ internal sealed class KvServer : IAsyncDisposable
         _calls.EndProlonged();
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _serving.ConfigureAwait(false);
+        await _probes.DisposeAsync().ConfigureAwait(false);
         if (_clientListeners is not null)
             await _clientListeners.DisposeAsync().ConfigureAwait(false);
         if (_peerListener is not null)
@@ -133,6 +136,7 @@ internal sealed class KvServer : IAsyncDisposable
         _lanes.Dispose();
         _audit?.Dispose();
         _node?.Dispose();
+        _takeover?.Dispose();
         _space?.Dispose();
         _services?.Dispose();
         _calls.Dispose();
@@ -153,7 +157,7 @@ internal sealed class KvServer : IAsyncDisposable
             ("initial-cluster", string.Join(',', _options.InitialCluster.Select(entry => entry.Key))));
         if (_options.LocksMemory && ResidentMemory.TryLock() is { } refusal)
             _logger.Warn($"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)");
-        EtcdData.Refuse(_options.DataDirectory, _options.WalDirectory);
+        _takeover = Takeover.Begin(_options, _logger);
         BindListeners();
         _tracing = Tracing.Start(_options.Tracing);
         PrepareDirectory("data-dir", _options.DataDirectory);
@@ -172,8 +176,10 @@ internal sealed class KvServer : IAsyncDisposable
             _logger.Warn("--force-new-cluster: removing all other members; remove this flag before the next start");
         if (_options.QuotaBytes < 0)
             _logger.Info("disabled backend quota", ("quota-size-bytes", _options.QuotaBytes));
+        if (_takeover is not null)
+            await ConvertAsync(_takeover, stop).ConfigureAwait(false);
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, _descriptors.StoreFiles, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, stop).ConfigureAwait(false);
+        _node = await NodeSetup.StartAsync(_options, _descriptors.StoreFiles, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
@@ -194,6 +200,7 @@ internal sealed class KvServer : IAsyncDisposable
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
         _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
+        await _probes.DisposeAsync().ConfigureAwait(false);
         await _clientListeners.ShowMetricsAsync().ConfigureAwait(false);
         var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
         await maintenance.CheckAsync(stop).ConfigureAwait(false);
@@ -202,6 +209,14 @@ internal sealed class KvServer : IAsyncDisposable
         _ = new MemoryTrimmer(_descriptors.Clients, _logger).RunAsync(_stopping.Token);
         _serving = ServeWhenReadyAsync(_node, _services, _clientListeners);
         _ = WatchForTheEndAsync(_node);
+    }
+
+    private async Task ConvertAsync(Takeover takeover, CancellationToken stop)
+    {
+        await _probes.StartAsync(_options, _sockets, _descriptors, _logger).ConfigureAwait(false);
+        var stores = new RocksOrderedStoreProvider(NodeSetup.Store(_options.Memory, _descriptors.StoreFiles));
+        await takeover.ConvertAsync(stores, stop).ConfigureAwait(false);
+        _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }
 
     /// <summary>
@@ -283,8 +298,8 @@ internal sealed class KvServer : IAsyncDisposable
         {
             var readiness = new Readiness(() => node.Status, () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex));
             var ready = readiness.WaitAsync(_stopping.Token);
-            // A restored member normally waits for the others to start.
-            bool MayBeStranded() => node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted);
+            // A restored member normally waits for the others to start. So does one that was just converted, while etcd serves the clients.
+            bool MayBeStranded() => _takeover is null && (node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted));
             await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System)
                 .ConfigureAwait(false);
             var isStranded = !ready.IsCompleted;

@@ -19,7 +19,7 @@ internal static class NodeSetup
 
     public static async Task<KvNode> StartAsync(
         ServerOptions options, int storeFiles, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
-        AuditTrail? audit, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, CancellationToken stop)
+        AuditTrail? audit, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, Takeover? takeover, CancellationToken stop)
     {
         var platform = new NodePlatform
         {
@@ -37,10 +37,12 @@ internal static class NodeSetup
             Trace = trace,
             OnClusterFacts = new ClusterLog(logger).OnFacts,
             OnApplied = audit is null ? null : audit.OnApplied,
+            BeforePromise = takeover is null ? null : takeover.Take,
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };
-        var node = Options(options, calls, tokens);
+        // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way back.
+        var node = Options(options, calls, tokens) with { PreVote = options.PreVote || takeover is not null };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
         return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop).ConfigureAwait(false));
     }
@@ -59,13 +61,22 @@ internal static class NodeSetup
         return [node.StoreDirectory, node.WalDirectory];
     }
 
-    private static NodeOptions Places(ServerOptions options)
+    /// <summary>The directories that the flags name, and the flags that affect how etcd applies an entry.</summary>
+    public static NodeOptions AsGiven(ServerOptions options)
     {
-        var node = new NodeOptions { DataDirectory = options.DataDirectory };
+        var node = new NodeOptions
+        {
+            DataDirectory = options.DataDirectory,
+            TickInterval = options.HeartbeatInterval,
+            ElectionTicks = ElectionTicks(options),
+            LearnersMax = options.LearnersMax,
+        };
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
-    private static RocksStoreOptions Store(MemoryBudget memory, int files) => new()
+    private static NodeOptions Places(ServerOptions options) => TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
+
+    public static RocksStoreOptions Store(MemoryBudget memory, int files) => new()
     {
         BlockCacheBytes = memory.BlockCacheBytes,
         WriteBufferBytes = memory.WriteBufferBytes,
@@ -93,8 +104,6 @@ internal static class NodeSetup
             Name = options.Name,
             ClientUrls = options.AdvertiseClient,
             ForcesNewCluster = options.Maintenance.ForcesNewCluster,
-            TickInterval = options.HeartbeatInterval,
-            ElectionTicks = ElectionTicks(options),
             PreVote = options.PreVote,
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
@@ -110,7 +119,6 @@ internal static class NodeSetup
                 FragmentBytes = options.RequestBytesMax + ReceiveSlackBytes,
             },
             StrictReconfigCheck = options.StrictReconfigurationCheck,
-            LearnersMax = options.LearnersMax,
             Applier = node.Applier with { IsAwaitedHere = calls.IsAwaited, ResponseBytesFree = calls.ResponseBytesFree, Tokens = tokens },
         };
     }

@@ -48,6 +48,9 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
 
     public required WorkMeter Meter { get; init; }
 
+    /// <summary>Called before a received snapshot becomes the member's store.</summary>
+    public Action? BeforeAdopt { get; init; }
+
     /// <summary>Ticks before this time can skip this lane. Any thread.</summary>
     public Instant RestsUntil => new(Volatile.Read(ref _restsUntil));
 
@@ -185,6 +188,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     /// </summary>
     private void Adopt(BackgroundMessage.AdoptSnapshot adopt)
     {
+        BeforeAdopt?.Invoke();
         var store = _receiver.Take(adopt.Path);
         _catalog.Adopt(adopt.Path, (adopt.Snapshot.Index, adopt.Snapshot.Term));
         _applied = adopt.Snapshot.Index;

@@ -13,7 +13,8 @@ namespace KvStore.Node;
 /// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The state of the
 /// log on disk is then unknown.
 /// </remarks>
-internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter) : ILaneHandler<LogMessage>
+internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter, FirstPromise first)
+    : ILaneHandler<LogMessage>
 {
     private readonly WriteAheadLog _log = log;
     private readonly PeerSender _sender = sender;
@@ -35,6 +36,7 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
             switch (message)
             {
                 case LogMessage.Append append:
+                    first.Before(append);
                     Count(append.Entries);
                     _log.Append(append.HardState, append.Entries);
                     _afterSync.AddRange(append.AfterSync);

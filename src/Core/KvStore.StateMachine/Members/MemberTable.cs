@@ -36,6 +36,9 @@ public sealed class MemberTable
         ClusterRecords.PutChanges(batch, Empty, new MemberTable(members, []));
     }
 
+    /// <summary>Writes the current and the removed members to a store without members.</summary>
+    public void WriteAll(StoreBatch batch) => ClusterRecords.PutChanges(batch, Empty, this);
+
     /// <summary>Sorted by id.</summary>
     public IReadOnlyCollection<Member> Members => _members.Values;
 

@@ -52,6 +52,21 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "flock", SetLastError = true)]
     public static extern int FileLock(SafeFileHandle file, int operation);
 
+    /// <summary>Takes a write lock on all bytes for this open file (F_OFD_SETLK), without waiting. The error is in errno.</summary>
+    public static bool TryLockContents(SafeFileHandle file)
+    {
+        const int SetOpenFileLock = 37;
+        const byte WriteLock = 1;
+        // struct flock: the type is its first field, and zeros in the others mean the whole file.
+        Span<byte> range = stackalloc byte[32];
+        range.Clear();
+        range[0] = WriteLock;
+        return FileControl(file, SetOpenFileLock, ref MemoryMarshal.GetReference(range)) == 0;
+    }
+
+    [DllImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static extern int FileControl(SafeFileHandle file, int command, ref byte argument);
+
     [DllImport("libc", EntryPoint = "open", SetLastError = true)]
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, int mode);
 

@@ -43,6 +43,9 @@ public sealed class OsFileSystem : IFileSystem
 
     public IFile Open(string path) => OpenFile(path, FileMode.Open);
 
+    // Opened with libc, because the shared lock of File.OpenHandle would conflict with an exclusive one, even of this process.
+    public IFile OpenForReading(string path) => new OsFile(OpenExisting(path, Libc.OpenReadOnly), path, _onSync, _onWritten, _waitsForDisk);
+
     public IFile Create(string path)
     {
         // Do not truncate an existing file: programs that have it open would lose the old content before the new one is complete.
@@ -113,6 +116,22 @@ public sealed class OsFileSystem : IFileSystem
         handle.Dispose();
         throw refusal;
     }
+
+    public IDisposable LockContents(string path)
+    {
+        var handle = OpenExisting(path, Libc.OpenReadWrite);
+        if (Libc.TryLockContents(handle))
+            return handle;
+        var refusal = Marshal.GetLastPInvokeError() is Libc.ErrorTryAgain or Libc.ErrorAccess
+            ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
+            : StorageErrors.OfLastCall("lock", path);
+        handle.Dispose();
+        throw refusal;
+    }
+
+    private static SafeFileHandle OpenExisting(string path, int access) => Libc.Open(path, access | Libc.OpenCloseOnExec, 0) is >= 0 and var descriptor
+        ? new SafeFileHandle(descriptor, ownsHandle: true)
+        : throw StorageErrors.OfLastCall("open", path);
 
     private OsFile OpenFile(string path, FileMode mode) => Guard("open", path, () => new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk));
 

@@ -16,7 +16,7 @@ internal sealed class SnapshotImport
     private const int BatchBytes = 1 << 20;
 
     private readonly SnapshotSource _source;
-    private readonly IOrderedStore _store;
+    private readonly Action<StoreBatch> _write;
     private readonly StoreBatch _batch = new();
     private readonly ByteWriter _scratch = new();
     private readonly HashSet<LeaseId> _leasesOfKeys = [];
@@ -24,10 +24,10 @@ internal sealed class SnapshotImport
     private Revision _scheduled;
     private Revision _finished;
 
-    private SnapshotImport(SnapshotSource source, IOrderedStore store)
+    private SnapshotImport(SnapshotSource source, Action<StoreBatch> write)
     {
         _source = source;
-        _store = store;
+        _write = write;
     }
 
     /// <param name="source">The snapshot.</param>
@@ -35,9 +35,12 @@ internal sealed class SnapshotImport
     /// <param name="bump">The number that is added to the revision; all lower revisions are then compacted. So watchers of the old
     /// cluster do not mistake new revisions for ones that they have seen. Zero: keep the revision.</param>
     /// <returns>The revision of the restored data.</returns>
-    public static Revision Run(SnapshotSource source, IOrderedStore store, long bump)
+    public static Revision Run(SnapshotSource source, IOrderedStore store, long bump) => Run(source, store.Write, bump);
+
+    /// <summary>Passes the records to <paramref name="write"/>, a batch at a time.</summary>
+    public static Revision Run(SnapshotSource source, Action<StoreBatch> write, long bump)
     {
-        var import = new SnapshotImport(source, store);
+        var import = new SnapshotImport(source, write);
         import.ReadCompaction();
         import.CopyKeys();
         import.Copy(EtcdFile.Leases, StateTables.Leases, StateTables.IsLease);
@@ -183,7 +186,7 @@ internal sealed class SnapshotImport
     private void Write()
     {
         if (_batch.Count > 0)
-            _store.Write(_batch);
+            _write(_batch);
         _batch.Clear();
     }
 

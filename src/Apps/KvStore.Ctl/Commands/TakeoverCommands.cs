@@ -1,0 +1,198 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>The commands around a start on etcd's data directory (docs/operations/TAKEOVER.md).</summary>
+internal static class TakeoverCommands
+{
+    /// <summary>A running etcd changes its files while they are read, which can look like damage.</summary>
+    private const int ReadAttempts = 3;
+
+    public static Command Group { get; } = new("takeover", "Commands for starting KvStore on etcd's data directories")
+    {
+        Subcommands =
+        {
+            new CtlCommand("check", "Checks a running etcd cluster, or with --data-dir one member's files, and shows the space and the order")
+            {
+                Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
+                Run = CheckAsync,
+            },
+            new CtlCommand("finish", "Removes etcd's files from a data directory that KvStore has taken over; the member may run", "--data-dir {dir}")
+            {
+                Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
+                HasTimeout = false,
+                NeedsCluster = false,
+                Run = FinishAsync,
+            },
+        },
+    };
+
+    private static async Task CheckAsync(Invocation call)
+    {
+        RefuseArguments(call);
+        var problems = call.Line.IsGiven(DataDirectory.Flag.Name) ? CheckDirectory(call) : await CheckClusterAsync(call).ConfigureAwait(false);
+        if (problems.Count > 0)
+            throw new CtlException(ExitCode.Error, GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems)));
+    }
+
+    private static Task FinishAsync(Invocation call)
+    {
+        RefuseArguments(call);
+        Required.Check(call, DataDirectory.Flag);
+        try
+        {
+            Say(call, $"removed etcd's files: {Size(TakeoverFiles.RemoveEtcdFiles(new OsFileSystem(), DataDirectory.Options(call.Line)))}");
+            return Task.CompletedTask;
+        }
+        catch (StorageException refused)
+        {
+            throw new CtlException(ExitCode.Error, GoText.Of(refused.Message));
+        }
+    }
+
+    private static List<string> CheckDirectory(Invocation call)
+    {
+        var etcd = DataDirectory.Options(call.Line);
+        EtcdDirectory directory;
+        bool isRunning;
+        try
+        {
+            (directory, isRunning) = Read(new OsFileSystem(), etcd);
+        }
+        catch (StorageException refused)
+        {
+            return [refused.Message];
+        }
+
+        var (needed, free) = (EtcdDirectory.SpaceFor(directory.DatabaseBytes), new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace);
+        Say(call, $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: etcd {directory.Version}, "
+            + $"database {Size(directory.DatabaseBytes)}, needs up to {Size(needed)}, has {Size(free)} free");
+        SayOrder(call, [.. directory.Members.Members.Select(static member => member.ToMessage())], leader: 0);
+        if (free < needed)
+            return [$"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag"];
+        Say(call, isRunning ? "this directory can be taken over; its keys were not read, because it is in use" : "this directory can be taken over");
+        return [];
+    }
+
+    private static (EtcdDirectory Directory, bool IsRunning) Read(OsFileSystem files, NodeOptions etcd)
+    {
+        if (TakeoverFiles.Find(files, etcd) is var owner and not DirectoryOwner.Etcd)
+        {
+            throw new CtlException(ExitCode.Error, GoText.Of(owner == DirectoryOwner.TakenOver
+                ? $"KvStore has already taken over {etcd.DataDirectory}"
+                : $"{etcd.DataDirectory} is not a data directory of etcd"));
+        }
+
+        try
+        {
+            using var held = EtcdDirectory.Hold(files, etcd);
+            var directory = EtcdDirectory.Read(files, etcd);
+            directory.CheckRecords();
+            return (directory, false);
+        }
+        catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
+        {
+            return (ReadWhileRunning(files, etcd, ReadAttempts), true);
+        }
+    }
+
+    private static EtcdDirectory ReadWhileRunning(OsFileSystem files, NodeOptions etcd, int attempts)
+    {
+        try
+        {
+            return EtcdDirectory.Read(files, etcd);
+        }
+        catch (StorageException) when (attempts > 1)
+        {
+            return ReadWhileRunning(files, etcd, attempts - 1);
+        }
+    }
+
+    private static async Task<List<string>> CheckClusterAsync(Invocation call)
+    {
+        var members = (await call.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping).ConfigureAwait(false)).Members;
+        var problems = new List<string>();
+        var leader = 0UL;
+        foreach (var member in members.OrderBy(NameOf, StringComparer.Ordinal))
+        {
+            if (await StatusOfAsync(call, member, problems).ConfigureAwait(false) is not { } status)
+                continue;
+            leader = status.Leader == member.ID ? member.ID : leader;
+            Say(call, $"{NameOf(member)}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free");
+            problems.AddRange(Problems(status).Select(problem => $"{NameOf(member)}: {problem}"));
+        }
+
+        SayOrder(call, [.. members], leader);
+        if (problems.Count == 0)
+            Say(call, "this cluster can be taken over; also run this command with --data-dir on each member, to check its files and its disk");
+        return problems;
+    }
+
+    private static async Task<StatusResponse?> StatusOfAsync(Invocation call, Member member, List<string> problems)
+    {
+        var failure = member.ClientURLs.Count == 0 ? "it has never started" : AdvertisedUrls.NoneWithTls;
+        foreach (var url in AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints))
+        {
+            try
+            {
+                using var client = new KvClient(call.ClientOptions with { Endpoints = [url] });
+                var status = await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false);
+                if (status.Header?.MemberId == member.ID)
+                    return status;
+                failure = $"another member answers at {url}";
+            }
+            catch (GrpcException failed) when (!call.Stopping.IsCancellationRequested)
+            {
+                failure = failed.Message;
+            }
+        }
+
+        problems.Add($"{NameOf(member)} does not answer ({failure}); start it or remove it, because etcd needs all other members while the first ones wait");
+        return null;
+    }
+
+    private static IEnumerable<string> Problems(StatusResponse status)
+    {
+        if (!Version.TryParse(status.Version.Split('-')[0], out var version) || version < new Version(3, 5) || version >= new Version(3, 8))
+            yield return $"KvStore takes over etcd 3.5, 3.6 and 3.7, not {status.Version}";
+        // These could save an index without its data, or lose a write in a defragmentation. Their files do not show the release.
+        else if (version < new Version(3, 5, 6))
+            yield return $"members of etcd {status.Version} can have different data; upgrade to the latest 3.5, and compare them with \"endpoint hashkv\"";
+        if (status.DowngradeInfo is { Enabled: true })
+            yield return "a downgrade is under way; finish or cancel it";
+        foreach (var error in status.Errors)
+            yield return $"it reports \"{error.Trim()}\"; solve that first";
+    }
+
+    /// <summary>
+    /// A minority goes first, without the leader. Then the last members of etcd each have every committed entry, and need no snapshot
+    /// from each other.
+    /// </summary>
+    private static void SayOrder(Invocation call, List<Member> members, ulong leader)
+    {
+        var voters = members.Where(static member => !member.IsLearner)
+            .OrderBy(member => member.ID == leader).ThenBy(NameOf, StringComparer.Ordinal).ToList();
+        var minority = (voters.Count - 1) / 2;
+        (string When, IEnumerable<Member> Members)[] steps =
+            [("first", voters.Take(minority)), ("together", voters.Skip(minority)), ("last", members.Where(static member => member.IsLearner))];
+        foreach (var (when, step) in steps.Where(static step => step.Members.Any()))
+            Say(call, $"{when}: {string.Join(' ', step.Select(NameOf).Order(StringComparer.Ordinal))}");
+    }
+
+    private static void RefuseArguments(Invocation call)
+    {
+        if (call.Arguments.Count > 0)
+            throw new CtlException(ExitCode.BadArguments, "this command takes no arguments; give a directory with --data-dir");
+    }
+
+    private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : $"{member.ID:x}";
+
+    private static string Size(long bytes) => GoNumbers.Size((ulong)bytes);
+
+    private static void Say(Invocation call, string line) => call.Output.Write(GoText.Of(line + "\n"));
+}

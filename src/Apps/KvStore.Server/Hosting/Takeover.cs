@@ -1,0 +1,113 @@
+using System.Diagnostics;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// A start on etcd's data directory: holds etcd's locks, converts the data, and takes the directory over when the member first takes
+/// part in its cluster. <see cref="TakeoverFiles"/> has the rules.
+/// </summary>
+internal sealed class Takeover : IDisposable
+{
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>How often to check whether etcd's files were removed. The locks keep them open, and so their space in use.</summary>
+    private static readonly TimeSpan RemovalInterval = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private readonly OsFileSystem _files;
+    private readonly NodeOptions _etcd;
+    private readonly EtcdDirectory _directory;
+    private readonly ILogger _logger;
+    private IDisposable? _locks;
+    private volatile bool _isTaken;
+
+    private Takeover(OsFileSystem files, NodeOptions etcd, IDisposable locks, EtcdDirectory directory, ILogger logger) =>
+        (_files, _etcd, _locks, _directory, _logger) = (files, etcd, locks, directory, logger);
+
+    /// <summary>Null if there is nothing to convert. Call this before anything in the directories is changed, even their permissions.</summary>
+    /// <exception cref="StorageException">The directory cannot be used. The message has the remedy.</exception>
+    public static Takeover? Begin(ServerOptions options, ILogger logger)
+    {
+        var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
+        var etcd = NodeSetup.AsGiven(options);
+        var owner = TakeoverFiles.Find(files, etcd);
+        if (owner == DirectoryOwner.TakenOver)
+        {
+            TakeoverFiles.Take(files, etcd);
+            if (TakeoverFiles.HasEtcdFiles(files, etcd))
+                logger.Info("etcd's outdated files are still in the data directory; remove them with \"kvctl takeover finish\"");
+        }
+
+        if (owner != DirectoryOwner.Etcd)
+            return null;
+        var locks = EtcdDirectory.Hold(files, etcd);
+        try
+        {
+            return new Takeover(files, etcd, locks, EtcdDirectory.Read(files, etcd), logger);
+        }
+        catch
+        {
+            locks.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Converts on a thread of its own.</summary>
+    public Task ConvertAsync(IOrderedStoreProvider stores, CancellationToken stop) =>
+        Task.Factory.StartNew(() => Convert(stores, stop), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>Closes the way back. Call this before the member's first vote or entry.</summary>
+    public void Take()
+    {
+        // Two lanes may call this, and neither may go on before the marker is durable.
+        lock (_lock)
+        {
+            if (_isTaken)
+                return;
+            TakeoverFiles.Take(_files, _etcd);
+            _isTaken = true;
+        }
+
+        _logger.Info("took over the data directory; etcd can no longer start on it", ("data-dir", _etcd.DataDirectory));
+    }
+
+    /// <summary>Gives up etcd's locks when its files are gone.</summary>
+    public async Task ReleaseRemovedFilesAsync(CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(RemovalInterval);
+        try
+        {
+            while (!_isTaken || TakeoverFiles.HasEtcdFiles(_files, _etcd))
+                await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+            Dispose();
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or StorageException)
+        {
+            // The end of the process releases them.
+        }
+    }
+
+    public void Dispose() => Interlocked.Exchange(ref _locks, null)?.Dispose();
+
+    private void Convert(IOrderedStoreProvider stores, CancellationToken stop)
+    {
+        _logger.Info("converting etcd's data directory", ("data-dir", _etcd.DataDirectory), ("cluster-version", _directory.Version.ToString()),
+            ("database-bytes", _directory.DatabaseBytes), ("applied-index", _directory.Applied.Value), ("later-entries", _directory.Tail.Count));
+        var started = Stopwatch.GetTimestamp();
+        var due = ProgressInterval;
+        var revision = _directory.Convert(stores, written =>
+        {
+            stop.ThrowIfCancellationRequested();
+            if (Stopwatch.GetElapsedTime(started) < due)
+                return;
+            due = Stopwatch.GetElapsedTime(started) + ProgressInterval;
+            _logger.Info("still converting etcd's data directory", ("written-bytes", written), ("database-bytes", _directory.DatabaseBytes));
+        });
+        _logger.Info("converted etcd's data directory; waiting for a majority of KvStore members; until then, etcd can start on it again",
+            ("revision", revision.Value), ("took", Stopwatch.GetElapsedTime(started)));
+    }
+}

@@ -1,0 +1,206 @@
+using System.Globalization;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Wal;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// The write-ahead log of etcd 3.5 to 3.7, as etcd finds it at its start: the last hard state, the last snapshot, and the entries after
+/// it. Reading changes nothing. A torn end is left out, and any other damage is a <see cref="StorageException"/>.
+/// </summary>
+internal sealed class EtcdLog
+{
+    private const string Suffix = ".wal";
+    private const int Digits = 16;
+
+    private readonly List<EtcdEntry> _entries = [];
+
+    /// <summary>With each snapshot: whether the entries of that moment belong to a log that it replaces.</summary>
+    private readonly List<(EtcdSnapshot Snapshot, bool EntriesAreStale)> _snapshots = [];
+
+    private readonly NeedsData _needsData;
+    private WalIdentity? _identity;
+
+    private EtcdLog(NeedsData needsData) => _needsData = needsData;
+
+    /// <summary>Whether the caller needs the data of a normal entry. Most are in etcd's database already, and may fill gigabytes.</summary>
+    public delegate bool NeedsData(LogIndex index, ReadOnlySpan<byte> data);
+
+    public WalIdentity Identity => _identity!;
+
+    public HardState HardState { get; private set; }
+
+    /// <summary>The last snapshot that is known to be committed. Its index is zero if there is none.</summary>
+    public EtcdSnapshot Snapshot { get; private set; } = new(LogIndex.Zero, Term.Zero, [], []);
+
+    /// <summary>The entries after <see cref="Snapshot"/>, without a gap.</summary>
+    public IReadOnlyList<EtcdEntry> Entries => _entries;
+
+    public LogIndex LastIndex => Snapshot.Index + (ulong)_entries.Count;
+
+    /// <summary>True if the directory has a file of etcd's log.</summary>
+    public static bool Exists(IFileSystem files, string directory)
+    {
+        foreach (var path in Segments(files, directory))
+        {
+            using var file = files.OpenForReading(path);
+            if (EtcdSegment.IsOfEtcd(file))
+                return true;
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// The paths of the newest files without a gap in their numbers, oldest first. They are named SEQUENCE-FIRSTINDEX.wal, in hexadecimal.
+    /// </summary>
+    public static List<string> Segments(IFileSystem files, string directory)
+    {
+        var paths = new List<string>();
+        var previous = 0UL;
+        foreach (var name in files.List(directory))
+        {
+            if (name.Length != (2 * Digits) + 1 + Suffix.Length || !name.EndsWith(Suffix, StringComparison.Ordinal)
+                || !ulong.TryParse(name.AsSpan(0, Digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var sequence))
+            {
+                continue;
+            }
+
+            if (sequence != previous + 1)
+                paths.Clear();
+            paths.Add($"{directory}/{name}");
+            previous = sequence;
+        }
+
+        return paths;
+    }
+
+    /// <param name="files">The disk.</param>
+    /// <param name="directory">The directory of the log.</param>
+    /// <param name="applied">The last entry in etcd's database. It is committed, even if the log does not say so yet.</param>
+    /// <param name="needsData">Chooses the entries whose data is kept.</param>
+    public static EtcdLog Read(IFileSystem files, string directory, LogIndex applied, NeedsData needsData)
+    {
+        var log = new EtcdLog(needsData);
+        var paths = Segments(files, directory);
+        uint? checksum = null;
+        foreach (var path in paths)
+        {
+            using var file = files.OpenForReading(path);
+            var segment = new EtcdSegment(file, path, checksum, isLast: path == paths[^1]);
+            while (segment.TryRead(out var kind, out var data))
+            {
+                if (!EtcdMessage.TryRead(data, out var message) || !log.TryAdd(kind, message))
+                    throw segment.Damaged($"a record of type {(int)kind} is invalid, or contradicts earlier ones");
+            }
+
+            checksum = segment.Checksum;
+        }
+
+        if (log.Finish(applied) is { } missing)
+            throw new StorageException(StorageFailure.Corrupt, $"the log is damaged: {directory}: {missing}");
+        return log;
+    }
+
+    /// <summary>Null if the index is before the snapshot or after the last entry.</summary>
+    public Term? TermAt(LogIndex index) => index == Snapshot.Index ? Snapshot.Term : Find(index)?.Term;
+
+    // No checksum covers the type of a record, so each record must also make sense as that type.
+    private bool TryAdd(EtcdRecordKind kind, EtcdMessage record) => kind switch
+    {
+        EtcdRecordKind.Checksum => true,
+        EtcdRecordKind.Metadata => TryAddIdentity(new WalIdentity(new ClusterId(record.Number(2)), new MemberId(record.Number(1)))),
+        EtcdRecordKind.Entry => TryAddEntry(record),
+        EtcdRecordKind.HardState => TryAddState(record),
+        EtcdRecordKind.Snapshot => TryAddSnapshot(record),
+        _ => false,
+    };
+
+    private bool TryAddIdentity(WalIdentity identity) => !identity.Member.IsNone && identity == (_identity ??= identity);
+
+    private bool TryAddState(EtcdMessage record)
+    {
+        var state = new HardState(new Term(record.Number(1)), new MemberId(record.Number(2)), new LogIndex(record.Number(3)));
+        if (_identity is null || state.Term == Term.Zero || state.Term < HardState.Term || !record.Bytes(4).IsEmpty)
+            return false;
+        HardState = state;
+        return true;
+    }
+
+    /// <summary>An entry replaces the one at its index and all later ones. After a snapshot from the leader, the index jumps.</summary>
+    private bool TryAddEntry(EtcdMessage record)
+    {
+        var (type, term, index) = (record.Number(1), new Term(record.Number(2)), new LogIndex(record.Number(3)));
+        if (_identity is null || type > 1 || term == Term.Zero || index <= HardState.Commit || index.Value > long.MaxValue)
+            return false;
+        if (Find(index.Previous) is null)
+            _entries.Clear();
+        else
+            _entries.RemoveRange((int)(index - _entries[0].Index), (int)(_entries[^1].Index.Next - index));
+        for (var i = 0; i < _snapshots.Count; i++)
+        {
+            // The stale entries after that snapshot are replaced now.
+            if (_snapshots[i].EntriesAreStale && index <= _snapshots[i].Snapshot.Index.Next)
+                _snapshots[i] = (_snapshots[i].Snapshot, false);
+        }
+
+        var data = record.Bytes(4);
+        _entries.Add(new EtcdEntry(term, index, IsMembership: type == 1, type == 1 || _needsData(index, data) ? data.ToArray() : []));
+        return true;
+    }
+
+    private bool TryAddSnapshot(EtcdMessage record)
+    {
+        var (index, term) = (new LogIndex(record.Number(1)), new Term(record.Number(2)));
+        if (_identity is null || index.Value > long.MaxValue || !EtcdMessage.TryRead(record.Bytes(3), out var members))
+            return false;
+        var snapshot = new EtcdSnapshot(index, term, members.Numbers(1).ConvertAll(Id), members.Numbers(2).ConvertAll(Id));
+        // A committed snapshot makes earlier ones superfluous, so the list stays short.
+        if (index <= HardState.Commit)
+            _snapshots.RemoveAll(earlier => earlier.Snapshot.Index < index);
+        _snapshots.Add((snapshot, Find(index) is { } entry && entry.Term != term));
+        return true;
+
+        static MemberId Id(ulong id) => new(id);
+    }
+
+    /// <summary>
+    /// Chooses the snapshot. etcd writes the record of a received one before the commit index; if it crashed between them, the snapshot
+    /// does not count.
+    /// </summary>
+    /// <returns>What is missing, or null.</returns>
+    private string? Finish(LogIndex applied)
+    {
+        if (_identity is null)
+            return "it does not name its member";
+        var entriesAreStale = false;
+        foreach (var (snapshot, areStale) in _snapshots)
+        {
+            if (snapshot.Index <= LogIndex.Max(HardState.Commit, applied) && snapshot.Index >= Snapshot.Index)
+                (Snapshot, entriesAreStale) = (snapshot, areStale);
+        }
+
+        _entries.RemoveAll(entry => entriesAreStale || entry.Index <= Snapshot.Index);
+        if (_entries.Count > 0 && _entries[0].Index != Snapshot.Index.Next)
+            return $"the entries from {Snapshot.Index.Next} to {_entries[0].Index.Previous} are missing";
+        if (HardState.Commit > LastIndex)
+            return $"it ends at entry {LastIndex}, but entry {HardState.Commit} was committed";
+        for (var i = 0; i < _entries.Count; i++)
+        {
+            if (_entries[i].Term < (i == 0 ? Snapshot.Term : _entries[i - 1].Term))
+                return $"entry {_entries[i].Index} has a lower term than the entry before it";
+        }
+
+        return null;
+    }
+
+    private EtcdEntry? Find(LogIndex index) =>
+        _entries.Count > 0 && index >= _entries[0].Index && index <= _entries[^1].Index ? _entries[(int)(index - _entries[0].Index)] : null;
+}
+
+/// <summary>An entry of etcd's log. The data of a membership change is a <c>raftpb.ConfChange</c>, that of others a request.</summary>
+internal readonly record struct EtcdEntry(Term Term, LogIndex Index, bool IsMembership, byte[] Data);
+
+/// <summary>The position of a snapshot in etcd's log, and the members that its raft had there. etcd 3.4 recorded no members.</summary>
+internal sealed record EtcdSnapshot(LogIndex Index, Term Term, IReadOnlyList<MemberId> Voters, IReadOnlyList<MemberId> Learners);

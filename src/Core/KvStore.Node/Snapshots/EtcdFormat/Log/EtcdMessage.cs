@@ -1,0 +1,54 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node;
+
+/// <summary>Reads single fields of etcd's internal protobuf messages, which have no generated code here. The last of repeated fields counts.</summary>
+internal readonly ref struct EtcdMessage
+{
+    private readonly ReadOnlySpan<byte> _encoded;
+
+    private EtcdMessage(ReadOnlySpan<byte> encoded) => _encoded = encoded;
+
+    /// <summary>False if the bytes are not a sequence of valid fields.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> encoded, out EtcdMessage message)
+    {
+        message = new EtcdMessage(encoded);
+        while (!encoded.IsEmpty)
+        {
+            if (!Wire.TryReadField(ref encoded, out _, out _, out _, out _))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Zero if the field is missing.</summary>
+    public ulong Number(int wanted)
+    {
+        var found = 0UL;
+        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);)
+            found = field == wanted ? number : found;
+        return found;
+    }
+
+    public List<ulong> Numbers(int wanted)
+    {
+        var found = new List<ulong>();
+        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);)
+        {
+            if (field == wanted)
+                found.Add(number);
+        }
+
+        return found;
+    }
+
+    /// <summary>Empty if the field is missing.</summary>
+    public ReadOnlySpan<byte> Bytes(int wanted)
+    {
+        ReadOnlySpan<byte> found = default;
+        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out _, out var bytes);)
+            found = field == wanted ? bytes : found;
+        return found;
+    }
+}

@@ -1,0 +1,222 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+using KvStore.Wal;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// The data directory of an etcd member, and its conversion (ADR 0040). The database becomes the store. Term, vote and the later entries
+/// become the log, at the same indexes. So to raft, the converted member is the same member after a restart.
+/// </summary>
+/// <remarks>etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and from when it counts.</remarks>
+public sealed class EtcdDirectory
+{
+    private readonly IFileSystem _files;
+    private readonly NodeOptions _etcd;
+    private readonly EtcdDatabase _database;
+
+    private EtcdDirectory(IFileSystem files, NodeOptions etcd, EtcdDatabase database, EtcdLog log)
+    {
+        (_files, _etcd, _database) = (files, etcd, database);
+        Identity = log.Identity;
+        Members = EtcdMembers.Find(files, etcd, database, log);
+        var tail = new List<LogEntry>();
+        foreach (var entry in log.Entries)
+        {
+            if (entry.Index > database.Index)
+                tail.Add(EtcdRequests.Translate(entry, etcd));
+        }
+
+        Tail = tail;
+        // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it has not written.
+        var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
+        var state = log.HardState.Term < lastTerm ? log.HardState with { Term = lastTerm, Vote = MemberId.None } : log.HardState;
+        HardState = state with { Commit = LogIndex.Max(state.Commit, database.Index) };
+    }
+
+    public WalIdentity Identity { get; }
+
+    /// <summary>etcd's cluster version: major and minor.</summary>
+    public Version Version => _database.Version;
+
+    /// <summary>The size of etcd's database, with its free pages.</summary>
+    public long DatabaseBytes => _database.Bytes;
+
+    /// <summary>The last entry in etcd's database.</summary>
+    public LogIndex Applied => _database.Index;
+
+    /// <summary>The members at <see cref="Applied"/>.</summary>
+    public MemberTable Members { get; }
+
+    public HardState HardState { get; }
+
+    /// <summary>The entries after <see cref="Applied"/>, translated.</summary>
+    public IReadOnlyList<LogEntry> Tail { get; }
+
+    /// <summary>The free space that a conversion needs at most: a fifth more than the database, as measured with small keys, and a segment.</summary>
+    public static long SpaceFor(long databaseBytes) => databaseBytes + (databaseBytes / 5) + new WalOptions().SegmentBytes;
+
+    /// <summary>Takes the two locks that a running etcd holds. An etcd that starts meanwhile waits for them.</summary>
+    /// <exception cref="StorageException"><see cref="StorageFailure.Locked"/>: another process uses the directory.</exception>
+    public static IDisposable Hold(IFileSystem files, NodeOptions etcd) => Explained(etcd, () =>
+    {
+        var database = files.Lock(TakeoverFiles.DatabaseOf(etcd));
+        try
+        {
+            // etcd gives up the first lock for a moment when it replaces its database.
+            return new Locks(database, files.LockContents(EtcdLog.Segments(files, etcd.WalDirectory)[^1]));
+        }
+        catch
+        {
+            database.Dispose();
+            throw;
+        }
+    });
+
+    /// <summary>Reads and checks the log, the members and the version. Changes nothing.</summary>
+    /// <param name="files">The disk.</param>
+    /// <param name="etcd">etcd's directories, and its flags for the election timeout and the number of learners.</param>
+    /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
+    public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) => Explained(etcd, () =>
+    {
+        var database = EtcdDatabase.Read(files, TakeoverFiles.DatabaseOf(etcd));
+        var applied = database.Index;
+        var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) => index > applied || EtcdRequests.IsAboutMembersOrV2(data));
+        if (log.Snapshot.Index > applied)
+            database = Received(files, etcd, log.Snapshot.Index);
+        RefuseVersion(database, log);
+        if (log.TermAt(database.Index) is { } term && term != database.Term)
+            throw EtcdRefusals.Unsettled($"entry {database.Index} has term {database.Term} in its database, but term {term} in its log");
+        return new EtcdDirectory(files, etcd, database, log);
+    });
+
+    /// <summary>Reads every record of the database as a conversion does, and writes nothing.</summary>
+    /// <exception cref="StorageException">The database is damaged.</exception>
+    public void CheckRecords() => Explained(_etcd, () => Import(static _ => { }));
+
+    /// <summary>
+    /// Writes the log and the store to <see cref="TakeoverFiles.Converted"/>, in place of an earlier attempt. They are durable when this
+    /// returns. After a failure they are removed.
+    /// </summary>
+    /// <param name="stores">Creates the store.</param>
+    /// <param name="onWritten">Called with the bytes that were written to the store so far. May throw, to end the conversion.</param>
+    /// <returns>The revision of the store.</returns>
+    public Revision Convert(IOrderedStoreProvider stores, Action<long> onWritten) => Explained(_etcd, () =>
+    {
+        Check.That(TakeoverFiles.Find(_files, _etcd) == DirectoryOwner.Etcd, "a member that has voted or appended is never converted again");
+        var own = TakeoverFiles.Converted(_etcd);
+        try
+        {
+            Remove(own);
+            MemberRestore.MakeDirectories(_files, own);
+            _files.SyncDirectory(_etcd.StoreDirectory);
+            WriteLog(own);
+            return WriteStore(stores, own, onWritten);
+        }
+        catch (Exception failed) when (failed is StorageException or OperationCanceledException)
+        {
+            // etcd needs the space if the operator goes back.
+            Remove(own);
+            throw;
+        }
+    }, DatabaseBytes);
+
+    /// <summary>etcd had received a snapshot, and ended before it replaced its database with it.</summary>
+    private static EtcdDatabase Received(IFileSystem files, NodeOptions etcd, LogIndex index)
+    {
+        var path = $"{etcd.StoreDirectory}/{index.Value:x16}.snap.db";
+        if (files.Exists(path) && EtcdDatabase.Read(files, path) is var received && received.Index >= index)
+            return received;
+        throw EtcdRefusals.Damaged($"its log starts after entry {index}, but neither its database nor {path} has that entry");
+    }
+
+    private static void RefuseVersion(EtcdDatabase database, EtcdLog log)
+    {
+        if (database.Index == LogIndex.Zero)
+            throw EtcdRefusals.Unsettled("etcd has not applied any entry yet");
+        // etcd 3.4 applies some entries without saving its index. A directory that a later etcdutl has just restored has no such entries.
+        if (database.Term == Term.Zero || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term))
+            throw EtcdRefusals.TooOld();
+        if (database.Version > new Version(3, 7))
+            throw EtcdRefusals.TooNew(database.Version.ToString());
+        if (database.IsDowngrading)
+            throw EtcdRefusals.Downgrade();
+    }
+
+    private void Remove(NodeOptions own)
+    {
+        _files.DeleteDirectory(own.StoreDirectory);
+        _files.DeleteDirectory(own.WalDirectory);
+    }
+
+    private void WriteLog(NodeOptions own)
+    {
+        using var log = WriteAheadLog.Open(_files, own.WalDirectory, own.Wal with { Identity = Identity }, NoTrace.Instance, out _);
+        log.MarkSnapshot(_database.Index, _database.Term, []);
+        log.Append(HardState, Tail);
+        log.Sync();
+    }
+
+    private Revision WriteStore(IOrderedStoreProvider stores, NodeOptions own, Action<long> onWritten)
+    {
+        var catalog = StoreCatalog.Open(_files, stores, own.StoreDirectory);
+        var (path, store) = catalog.BeginStore();
+        var written = 0L;
+        Revision revision;
+        using (store)
+        {
+            revision = Import(batch =>
+            {
+                written += batch.Length;
+                store.Write(batch);
+                onWritten(written);
+            });
+            var last = new StoreBatch();
+            Members.WriteAll(last);
+            MetaRecords.PutConsistent(last, _database.Index, _database.Term);
+            store.Write(last);
+            store.Flush();
+        }
+
+        catalog.Adopt(path);
+        return revision;
+    }
+
+    private Revision Import(Action<StoreBatch> write)
+    {
+        using var file = _files.OpenForReading(_database.Path);
+        return SnapshotImport.Run(SnapshotSource.Open(file, _database.Path), write, bump: 0);
+    }
+
+    /// <summary>Adds the directory to an error, and the remedy where the failed part cannot know it.</summary>
+    private static T Explained<T>(NodeOptions etcd, Func<T> act, long databaseBytes = 0)
+    {
+        try
+        {
+            return act();
+        }
+        catch (StorageException failed)
+        {
+            var remedy = failed.Failure switch
+            {
+                StorageFailure.Locked => "; etcd or another KvStore still runs on it: stop that process first",
+                StorageFailure.Corrupt => "; remove this member from the cluster and add it again with an empty directory, or restore a snapshot",
+                StorageFailure.NoSpace => $"; the conversion needs up to {SpaceFor(databaseBytes) / 1_000_000} MB: free that space, or start etcd again",
+                _ => "",
+            };
+            throw new StorageException(
+                failed.Failure, $"cannot take over etcd's data directory {etcd.DataDirectory}, and its files are unchanged: {failed.Message}{remedy}", failed);
+        }
+    }
+
+    private sealed class Locks(IDisposable database, IDisposable log) : IDisposable
+    {
+        public void Dispose()
+        {
+            log.Dispose();
+            database.Dispose();
+        }
+    }
+}

@@ -1,0 +1,182 @@
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Commands;
+using KvStore.Protocol.Snapshots;
+using KvStore.StateMachine;
+using StepKind = KvStore.Protocol.Snapshots.MembershipStep.Types.Kind;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Translates an entry of etcd's log into one of KvStore's, with the same term and index. The result depends only on the entry and on
+/// flags that all members share, so their logs still match. An entry that changes nothing here becomes an empty one.
+/// </summary>
+/// <remarks>The numbers are those of the fields of etcd's <c>InternalRaftRequest</c>.</remarks>
+internal static class EtcdRequests
+{
+    private const int IdField = 1;
+    private const int V2Field = 2;
+    private const int HeaderField = 100;
+    private const int AttributesField = 1301;
+    private const int DowngradeField = 1302;
+
+    /// <summary>True for a request to the v2 store, and for one that names a member.</summary>
+    public static bool IsAboutMembersOrV2(ReadOnlySpan<byte> data) => TryFindOperation(data, out var field, out _) && field is V2Field or AttributesField;
+
+    /// <exception cref="StorageException">The entry has no equivalent, or is damaged.</exception>
+    public static LogEntry Translate(in EtcdEntry entry, NodeOptions options)
+    {
+        if (entry.IsMembership)
+            return new LogEntry(entry.Term, entry.Index, LogEntryKind.Membership, ChangeOf(entry, options.LearnersMax).ToByteArray());
+        var command = entry.Data.Length == 0 ? null : CommandOf(entry, options);
+        return new LogEntry(entry.Term, entry.Index, command is null ? LogEntryKind.Empty : LogEntryKind.Command, command);
+    }
+
+    /// <summary>etcd also logs changes that it then refuses. They are refused here by the same rules, with the same limit of learners.</summary>
+    private static MembershipCommand ChangeOf(in EtcdEntry entry, int learnersMax)
+    {
+        if (!EtcdMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
+            throw Unreadable(entry);
+        var id = new MemberId(change.Number(3));
+        var (member, isPromotion) = change.Number(2) == 1 ? (new Member { Id = id }, false) : EtcdJson.ReadMember(id, change.Bytes(4).ToArray());
+        var kind = change.Number(2) switch
+        {
+            1 => StepKind.Remove,
+            2 => StepKind.Update,
+            _ when isPromotion => StepKind.Promote,
+            0 => StepKind.AddVoter,
+            _ => StepKind.AddLearner,
+        };
+        var command = new MembershipCommand { LearnersMax = (uint)learnersMax };
+        command.Steps.Add(new MembershipStep { Kind = kind, Member = member.ToRecord() });
+        return command;
+    }
+
+    private static byte[]? CommandOf(in EtcdEntry entry, NodeOptions options)
+    {
+        if (!TryFindOperation(entry.Data, out var field, out var operation) || !EtcdMessage.TryRead(entry.Data, out var request))
+            throw Unreadable(entry);
+        // A request of the v2 API stands alone, with its method in field 2, or is wrapped in that field.
+        if (field == V2Field)
+            return CommandOfV2(entry, IsV2Method(operation) ? entry.Data : operation);
+        if (!EtcdMessage.TryRead(operation, out var fields) || !EtcdMessage.TryRead(request.Bytes(HeaderField), out var header))
+            throw Unreadable(entry);
+        if (field == AttributesField)
+            return AttributesOf(entry, fields);
+        if (field == DowngradeField && fields.Number(1) != 0)
+            throw EtcdRefusals.Downgrade();
+        if (ChangesNothing(field))
+            return null;
+        var kind = KindOf(field) ?? throw EtcdRefusals.OfEntry(entry.Index, $"has a request of the unknown type {field}");
+        if (HasPlainPassword(kind, fields))
+            throw EtcdRefusals.OfEntry(entry.Index, "has a password that is not hashed, as etcd 3.4 logs it");
+
+        var caller = new ByteWriter(32);
+        new StateMachine.Caller(Encoding.UTF8.GetString(header.Bytes(2)), new AuthRevision(header.Number(3))).WriteTo(caller);
+        // A revocation without an ID would count as an expiry, whose permission is not checked.
+        var id = new RequestId(Math.Max(header.Number(1), 1));
+        var command = new ByteWriter(operation.Length + 64);
+        CommandWriter.Write(command, id, caller.WrittenSpan, kind, kind == CommandKind.LeaseGrant ? WithLeastTtl(fields, options) : operation);
+        return command.ToArray();
+    }
+
+    private static bool TryFindOperation(ReadOnlySpan<byte> request, out int field, out ReadOnlySpan<byte> operation)
+    {
+        field = 0;
+        operation = default;
+        while (!request.IsEmpty && Wire.TryReadField(ref request, out field, out var type, out _, out operation))
+        {
+            if (field is not (IdField or HeaderField))
+                return type == Wire.WireType.LengthDelimited;
+        }
+
+        return false;
+    }
+
+    /// <summary>
+    /// Reads, a log-in (its token ends, as at any restart), a cancelled downgrade and its test. Also the cluster version, which the
+    /// first leader sets.
+    /// </summary>
+    private static bool ChangesNothing(int field) => field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;
+
+    private static CommandKind? KindOf(int field) => field switch
+    {
+        4 => CommandKind.Put,
+        5 => CommandKind.DeleteRange,
+        6 => CommandKind.Txn,
+        7 => CommandKind.Compaction,
+        8 => CommandKind.LeaseGrant,
+        9 => CommandKind.LeaseRevoke,
+        10 => CommandKind.Alarm,
+        11 => CommandKind.LeaseCheckpoint,
+        1000 => CommandKind.AuthEnable,
+        1011 => CommandKind.AuthDisable,
+        1100 => CommandKind.UserAdd,
+        1101 => CommandKind.UserDelete,
+        1103 => CommandKind.UserChangePassword,
+        1104 => CommandKind.UserGrantRole,
+        1105 => CommandKind.UserRevokeRole,
+        1200 => CommandKind.RoleAdd,
+        1201 => CommandKind.RoleDelete,
+        1203 => CommandKind.RoleGrantPermission,
+        1204 => CommandKind.RoleRevokePermission,
+        _ => null,
+    };
+
+    private static bool HasPlainPassword(CommandKind kind, EtcdMessage request)
+    {
+        if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
+            return false;
+        // The password of a user with the option "no password" is neither hashed nor used.
+        return kind == CommandKind.UserChangePassword || !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
+    }
+
+    /// <summary>etcd raises a short TTL when it applies a grant; KvStore does it before the log.</summary>
+    private static byte[] WithLeastTtl(EtcdMessage grant, NodeOptions options)
+    {
+        var raised = new ByteWriter(24);
+        raised.WriteInt64Field(1, Math.Max((long)grant.Number(1), LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval)));
+        raised.WriteInt64Field(2, (long)grant.Number(2));
+        return raised.ToArray();
+    }
+
+    private static byte[] AttributesOf(in EtcdEntry entry, EtcdMessage request)
+    {
+        var attributes = new MemberAttributes { MemberId = request.Number(1) };
+        for (var rest = request.Bytes(2); !rest.IsEmpty;)
+        {
+            if (!Wire.TryReadField(ref rest, out var field, out _, out _, out var text))
+                throw Unreadable(entry);
+            if (field == 1)
+                attributes.Name = Encoding.UTF8.GetString(text);
+            else if (field == 2)
+                attributes.ClientUrls.Add(Encoding.UTF8.GetString(text));
+        }
+
+        return new Command { MemberAttributes = attributes }.ToByteArray();
+    }
+
+    private static bool IsV2Method(ReadOnlySpan<byte> text) =>
+        text.Length <= "DELETE".Length && Encoding.ASCII.GetString(text) is "PUT" or "POST" or "DELETE" or "QGET" or "SYNC";
+
+    /// <summary>The v2 store has the cluster's own records under /0, the keys of users under /1, and the v2 API's permissions under /2.</summary>
+    private static byte[]? CommandOfV2(in EtcdEntry entry, ReadOnlySpan<byte> encoded)
+    {
+        if (!EtcdMessage.TryRead(encoded, out var request) || !IsV2Method(request.Bytes(2)))
+            throw Unreadable(entry);
+        var (method, path) = (Encoding.ASCII.GetString(request.Bytes(2)), Encoding.UTF8.GetString(request.Bytes(3)));
+        if (method is "PUT" or "POST" && path.Split('/') is ["", "1", ..])
+            throw EtcdRefusals.V2Keys(path[2..]);
+        if (method != "PUT" || path.Split('/') is not ["", "0", "members", var member, "attributes"])
+            return null;
+        if (!ulong.TryParse(member, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
+            throw Unreadable(entry);
+        var named = EtcdJson.ReadMember(new MemberId(id), request.Bytes(4).ToArray()).Member;
+        return new Command { MemberAttributes = new MemberAttributes { MemberId = id, Name = named.Name, ClientUrls = { named.ClientUrls } } }.ToByteArray();
+    }
+
+    private static StorageException Unreadable(in EtcdEntry entry) => EtcdRefusals.OfEntry(entry.Index, "cannot be read");
+}

@@ -1,0 +1,180 @@
+using System.Text;
+using KvStore.Platform;
+
+namespace KvStore.Node;
+
+/// <summary>Decides whose data a directory has, and changes that (ADR 0040). Nothing is ever moved, so no crash leaves a mixture.</summary>
+/// <remarks>
+/// <code>
+/// proxy                      the marker; etcd refuses a directory that has this name beside "member"
+/// member/snap/db, *.snap     etcd's
+/// member/snap/kvstore/       the store, and the file "taken"
+/// member/wal/*.wal           etcd's; or in --wal-dir
+/// member/wal/kvstore/        the log, and the file "taken"
+/// </code>
+/// T-1: without the marker, etcd's files are the member's data. Each start converts them again, because etcd may have run since.
+/// T-2: the marker is durable before the member votes, appends or acknowledges a snapshot (<see cref="FirstPromise"/>).
+/// T-3: the files "taken" follow the marker. If somebody deletes the marker, they keep T-1 from discarding newer data.
+/// </remarks>
+public static class TakeoverFiles
+{
+    private const string Subdirectory = "/kvstore";
+
+    private const string MarkerText =
+        "KvStore has taken over this directory. This file keeps etcd from starting on its outdated data: do not delete it.\n";
+
+    /// <summary>The directories of the converted log and store.</summary>
+    public static NodeOptions Converted(NodeOptions etcd) =>
+        etcd with { WalDirectory = etcd.WalDirectory + Subdirectory, StoreDirectory = etcd.StoreDirectory + Subdirectory };
+
+    /// <summary>The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one is due.</summary>
+    public static NodeOptions InUse(IFileSystem files, NodeOptions given) =>
+        IsTakenOver(files, given) || (HasStore(files, Converted(given)) && !HasStore(files, given)) ? Converted(given) : given;
+
+    /// <summary>Changes nothing.</summary>
+    /// <exception cref="StorageException">Parts are missing, or belong to different members. The message has the remedy.</exception>
+    public static DirectoryOwner Find(IFileSystem files, NodeOptions given)
+    {
+        var own = Converted(given);
+        var (marker, database) = (MarkerOf(given), DatabaseOf(given));
+        var (isMarked, wasTaken) = (files.Exists(marker), files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory)));
+        if (IsTakenOver(files, given))
+        {
+            return isMarked || !EtcdLog.Exists(files, given.WalDirectory) ? DirectoryOwner.TakenOver : throw Refuse(
+                $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
+                + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}");
+        }
+
+        var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);
+        // If etcd was started in KvStore's directory by mistake, its empty database is next to the store.
+        var hasDatabase = files.Exists(database) && !HasStore(files, given);
+        if (wasTaken || (isMarked && (hasEtcdLog || hasDatabase)))
+        {
+            throw Refuse(
+                $"KvStore had taken over from etcd here, but its store {own.StoreDirectory} is missing; put it back (is its disk mounted?). "
+                + $"To continue without what KvStore wrote, delete {marker}, {own.StoreDirectory} and {own.WalDirectory}");
+        }
+
+        return (hasEtcdLog, hasDatabase) switch
+        {
+            (true, true) => DirectoryOwner.Etcd,
+            (false, false) when HasStore(files, own) && !HasStore(files, given) => throw Refuse(
+                $"etcd's files in {given.DataDirectory} were deleted before KvStore took over; "
+                + $"to continue with their conversion, create the file {marker}"),
+            (false, false) => DirectoryOwner.KvStore,
+            (true, false) => throw Refuse(
+                $"{given.WalDirectory} has a log of etcd, but {given.DataDirectory} has no database of etcd; give --data-dir and --wal-dir as etcd had them"),
+            (false, true) => throw Refuse(
+                $"{database} is a database of etcd, but {given.WalDirectory} has no log of etcd; give --wal-dir as etcd had it. "
+                + $"If the log is lost, run \"kvctl snapshot restore {database} --skip-hash-check --data-dir NEW\""),
+        };
+    }
+
+    /// <summary>True if the member's data is in <see cref="Converted"/>.</summary>
+    public static bool IsTakenOver(IFileSystem files, NodeOptions given)
+    {
+        var own = Converted(given);
+        return HasStore(files, own) && (files.Exists(MarkerOf(given)) || files.Exists(TakenIn(own.StoreDirectory)));
+    }
+
+    /// <summary>Makes a complete conversion the member's data, durably. Call this again at each start: a crash may have interrupted it.</summary>
+    public static void Take(IFileSystem files, NodeOptions etcd)
+    {
+        var own = Converted(etcd);
+        Ensure(files, MarkerOf(etcd), etcd.DataDirectory);
+        Ensure(files, TakenIn(own.StoreDirectory), own.StoreDirectory);
+        // If the log is missing, the start says so.
+        if (files.Exists(own.WalDirectory))
+            Ensure(files, TakenIn(own.WalDirectory), own.WalDirectory);
+    }
+
+    /// <summary>True until <see cref="RemoveEtcdFiles"/> has ended.</summary>
+    public static bool HasEtcdFiles(IFileSystem files, NodeOptions etcd) => EtcdLog.Segments(files, etcd.WalDirectory).Count > 0;
+
+    /// <summary>Deletes etcd's database, snapshots and log. The member may run meanwhile. After a crash, call it again.</summary>
+    /// <returns>The size of the deleted files.</returns>
+    /// <exception cref="StorageException">They are still the member's data, or the directories are not the member's.</exception>
+    public static long RemoveEtcdFiles(IFileSystem files, NodeOptions etcd)
+    {
+        if (Find(files, etcd) is var owner and not DirectoryOwner.TakenOver)
+        {
+            throw Refuse(owner == DirectoryOwner.Etcd
+                ? $"KvStore has not taken over {etcd.DataDirectory} yet, so etcd's files are still the member's data"
+                : $"{etcd.DataDirectory} is not a directory that KvStore has taken over from etcd");
+        }
+
+        if (!Wal.WriteAheadLog.Exists(files, Converted(etcd).WalDirectory))
+            throw Refuse($"{etcd.WalDirectory} is not this member's log directory; give --wal-dir as the member has it");
+        // The process that created the marker may have ended before it was durable.
+        files.SyncDirectory(etcd.DataDirectory);
+        var bytes = Delete(files, etcd.StoreDirectory, ".snap", ".snap.db", ".snap.broken");
+        // A file that is not a database stays in its place. Without one, an embedded etcd, which ignores the marker, would start a new
+        // member and empty the log's directory. So would a release of KvStore that knows no takeover.
+        var database = DatabaseOf(etcd);
+        bytes += Math.Max(SizeOf(files, database) - MarkerText.Length, 0);
+        Write(files, database + ".new");
+        files.Rename(database + ".new", database);
+        files.SyncDirectory(etcd.StoreDirectory);
+        return bytes + Delete(files, etcd.WalDirectory, ".tmp", ".wal.broken", ".wal");
+    }
+
+    internal static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
+
+    private static bool HasStore(IFileSystem files, NodeOptions places) => files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
+
+    private static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
+
+    private static string TakenIn(string directory) => directory + "/taken";
+
+    private static void Ensure(IFileSystem files, string path, string directory)
+    {
+        if (!files.Exists(path))
+            Write(files, path);
+        files.SyncDirectory(directory);
+    }
+
+    private static void Write(IFileSystem files, string path)
+    {
+        using var file = files.Create(path);
+        file.WriteAt(0, Encoding.ASCII.GetBytes(MarkerText));
+        file.Sync();
+    }
+
+    private static long Delete(IFileSystem files, string directory, params string[] suffixes)
+    {
+        var bytes = 0L;
+        foreach (var name in files.List(directory))
+        {
+            if (!Array.Exists(suffixes, suffix => name.EndsWith(suffix, StringComparison.Ordinal)))
+                continue;
+            bytes += SizeOf(files, $"{directory}/{name}");
+            files.Delete($"{directory}/{name}");
+        }
+
+        files.SyncDirectory(directory);
+        return bytes;
+    }
+
+    private static long SizeOf(IFileSystem files, string path)
+    {
+        if (!files.Exists(path))
+            return 0;
+        using var file = files.OpenForReading(path);
+        return file.Length;
+    }
+
+    private static StorageException Refuse(string reasonAndRemedy) => new(StorageFailure.NotFound, reasonAndRemedy);
+}
+
+/// <summary>Whose data a data directory has.</summary>
+public enum DirectoryOwner
+{
+    /// <summary>It is empty, or KvStore has created it.</summary>
+    KvStore = 0,
+
+    /// <summary>etcd can start on it. A conversion may be there too, but does not count.</summary>
+    Etcd,
+
+    /// <summary>A converted member has taken part in its cluster, so etcd's files are outdated.</summary>
+    TakenOver,
+}

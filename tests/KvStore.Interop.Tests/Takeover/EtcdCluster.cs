@@ -1,0 +1,184 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text.RegularExpressions;
+using KvStore.Client;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Auth;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Interop.Tests;
+
+/// <summary>Members with TLS and users. Each runs as etcd or as KvStore, with the same flags and the same directory.</summary>
+internal sealed class EtcdCluster : IDisposable
+{
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    private readonly TestFolder _folder = new();
+    private readonly List<ServerProcess> _started = [];
+
+    public static string Etcdutl => Path.Combine(Path.GetDirectoryName(Checkout.Etcdctl)!, "etcdutl");
+
+    /// <summary>The process that was last started for each member.</summary>
+    public List<ServerProcess> Members { get; } = [];
+
+    public string[] Access => ["--cacert", PathOf("ca.crt"), "--cert", PathOf("root.crt"), "--key", PathOf("root.key"), "--dial-timeout=1m", "--command-timeout=1m"];
+
+    /// <summary>Starts etcd. The user "writer" may write everything but users; the certificate is that of root.</summary>
+    public static async Task<EtcdCluster> StartAsync(int members, Func<string, string[]>? flags = null)
+    {
+        var cluster = new EtcdCluster();
+        try
+        {
+            await cluster.FoundAsync(members, flags ?? (static _ => []));
+            return cluster;
+        }
+        catch
+        {
+            cluster.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Waits for any condition that gives no signal.</summary>
+    public static async Task UntilAsync(Func<bool> condition, Func<string> what)
+    {
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+        var started = TimeProvider.System.GetTimestamp();
+        while (!condition())
+        {
+            if (TimeProvider.System.GetElapsedTime(started) > Patience)
+                throw new TimeoutException(what());
+            await poll.WaitForNextTickAsync();
+        }
+    }
+
+    public static async Task UntilLoggedAsync(ServerProcess member, string text)
+    {
+        await UntilAsync(() => member.Process.HasExited || member.Process.Errors.Contains(text, StringComparison.Ordinal), () => member.Process.Errors);
+        if (member.Process.HasExited)
+            await member.Process.WaitForExitAsync(Patience);
+        member.Process.Errors.Should().Contain(text);
+    }
+
+    public static async Task<string> RunAsync(string program, params string[] words)
+    {
+        var result = await ChildProcess.RunAsync(program, words, limit: Patience);
+        result.ExitCode.Should().Be(0, $"{program} {string.Join(' ', words)}:\n{result.Output}\n{result.Errors}");
+        return result.Output;
+    }
+
+    public static string FlagOf(ServerProcess member, string flag) => member.Arguments[member.Arguments.ToList().LastIndexOf(flag) + 1];
+
+    /// <summary>etcd's files in a directory, with their hashes.</summary>
+    public static List<string> Fingerprint(string directory) => [.. EtcdFiles(directory).Select(path =>
+    {
+        using var file = File.OpenRead(path);
+        return $"{path} {Convert.ToHexString(SHA256.HashData(file))}";
+    })];
+
+    public static IEnumerable<string> EtcdFiles(string directory) => Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories)
+        .Where(static path => !path.Contains("/kvstore/", StringComparison.Ordinal) && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new"))
+        .Order(StringComparer.Ordinal);
+
+    public string PathOf(string name) => _folder.Combine(name);
+
+    /// <summary>Starts a program in the place of a member, which must have ended.</summary>
+    public ServerProcess Start(int member, string program) => Members[member] = StartBeside(Members[member], program);
+
+    /// <summary>Starts a program with a member's flags, and further ones that win.</summary>
+    public ServerProcess StartBeside(ServerProcess member, string program, params string[] further)
+    {
+        var process = new ServerProcess(program, member.Name, member.ClientPort, member.PeerPort, [.. member.Arguments, .. further]);
+        _started.Add(process);
+        process.Start();
+        return process;
+    }
+
+    public async Task<string> RefusalAsync(ServerProcess member, string program, params string[] further)
+    {
+        var refused = StartBeside(member, program, further).Process;
+        await refused.WaitForExitAsync(Patience);
+        refused.ExitCode.Should().Be(1, refused.Errors);
+        return refused.Errors;
+    }
+
+    public KvClient Client(string? user, params IEnumerable<ServerProcess> members) => new(new KvClientOptions
+    {
+        Endpoints = [.. members.Select(static member => "https://" + member.Endpoint)],
+        Tls = new TlsClientOptions { CaFile = PathOf("ca.crt"), CertificateFile = PathOf("root.crt"), KeyFile = PathOf("root.key") },
+        User = user,
+        Password = user is null ? null : "secret",
+        CallTimeout = Patience,
+        ConnectTimeout = TimeSpan.FromSeconds(20),
+    });
+
+    /// <summary>Adds a member that is not started yet.</summary>
+    public async Task AddLearnerAsync()
+    {
+        var ports = FreePorts.Take(2);
+        var (client, peer) = (Url(ports[0]), Url(ports[1]));
+        using var root = Client(user: null, Members[0]);
+        await root.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { peer }, IsLearner = true });
+        Members.Add(new ServerProcess(Checkout.Etcd, "learner", ports[0], ports[1],
+        [
+            .. Members[0].Arguments, "--name", "learner", "--data-dir", PathOf("learner"), "--listen-client-urls", client, "--advertise-client-urls", client,
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster-state", "existing",
+            "--initial-cluster", $"{FlagOf(Members[0], "--initial-cluster")},learner={peer}",
+        ]));
+    }
+
+    /// <summary>Follows "Go back to etcd" of the guide, with its own commands.</summary>
+    public async Task GoBackAsync()
+    {
+        var guide = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operations/TAKEOVER.md"));
+        var block = Regex.Match(guide, "```sh back-to-etcd\n(.*?)```", RegexOptions.Singleline).Groups[1].Value;
+        block.Should().NotBeEmpty();
+        await RunAsync(Checkout.Ctl, [.. Access, "--endpoints", "https://" + Members[0].Endpoint, "snapshot", "save", PathOf("back.db")]);
+        await Task.WhenAll(Members.Select(static member => member.TerminateAsync()));
+        foreach (var member in Members)
+        {
+            await RunAsync(
+                "env", "-C", _folder.Path, $"PATH={Path.GetDirectoryName(Etcdutl)}:/usr/bin:/bin", $"DATA={PathOf(member.Name)}", $"NAME={member.Name}",
+                $"PEER_URL={Url(member.PeerPort)}", $"CLUSTER={FlagOf(Members[^1], "--initial-cluster")}", "bash", "-euc", block);
+        }
+
+        await StartAllAsync(Checkout.Etcd);
+    }
+
+    public async Task StartAllAsync(string program) =>
+        await Task.WhenAll(Enumerable.Range(0, Members.Count).Select(member => Start(member, program).UntilReadyAsync()));
+
+    public void Dispose()
+    {
+        _started.ForEach(static process => process.Dispose());
+        _folder.Dispose();
+    }
+
+    private static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
+
+    private async Task FoundAsync(int members, Func<string, string[]> flags)
+    {
+        await TestCertificates.MakeAsync(_folder.Path, "ca");
+        await TestCertificates.MakeAsync(_folder.Path, "member", "member", "localhost,127.0.0.1");
+        await TestCertificates.MakeAsync(_folder.Path, "client", "root");
+        var tls = new[] { "--", "--peer-" }.SelectMany(side => new[]
+        {
+            side + "cert-file", PathOf("member.crt"), side + "key-file", PathOf("member.key"), side + "trusted-ca-file", PathOf("ca.crt"), side + "client-cert-auth",
+        });
+        Members.AddRange(ServerProcess.Cluster(
+            Checkout.Etcd, _folder.Path, members, "https", name => [.. tls, "--bcrypt-cost=4", "--strict-reconfig-check=false", .. flags(PathOf(name))]));
+        await StartAllAsync(Checkout.Etcd);
+        using var client = Client(user: null, Members[0]);
+        foreach (var name in new[] { "root", "writer" })
+        {
+            await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = name, Password = "secret" });
+            await client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = name });
+            await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = name, Role = name });
+        }
+
+        var all = new Permission { PermType = Permission.Types.Type.Readwrite, Key = KeyRanges.FromKey, RangeEnd = KeyRanges.FromKey };
+        await client.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "writer", Perm = all });
+        await client.Auth.EnableAsync(new AuthEnableRequest());
+    }
+}

@@ -1,0 +1,155 @@
+using System.Net;
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Interop.Tests.EtcdCluster;
+
+namespace KvStore.Interop.Tests;
+
+/// <summary>Starts on directories that etcd 3.5 wrote, their refusals, and the ways back.</summary>
+public sealed class TakeoverStartTests
+{
+    private static readonly RangeRequest All = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+
+    /// <summary>etcd does not save its database after the users were added, so the lease and the keys are only in the log.</summary>
+    [Fact]
+    public async Task LoneMember_WithItsOwnLogDirectory_IsTakenOverAndCleanedUp()
+    {
+        using var cluster = await StartAsync(1, static data => ["--wal-dir", data + "/log", "--backend-batch-interval=1h"]);
+        var (etcd, data) = (cluster.Members[0], cluster.PathOf("m1"));
+        string[] directories = ["--data-dir", data, "--wal-dir", data + "/log"];
+        using var client = cluster.Client("writer", etcd);
+        await client.Lease.GrantAsync(new LeaseGrantRequest { ID = 7, TTL = 3600 });
+        await client.Kv.PutAsync(TakeoverLoad.Put("leased", lease: 7));
+        var before = await client.Kv.RangeAsync(All);
+        (await cluster.RefusalAsync(etcd, Checkout.Server)).Should().Contain("etcd or another KvStore still runs on it");
+        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().Contain("together: m1\n").And.Contain("its keys were not read");
+        await etcd.KillAsync();
+        var files = Fingerprint(data);
+        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().EndWith("this directory can be taken over\n");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Errors.Should().Contain("etcd's files are still the member's data");
+
+        await cluster.StartAllAsync(Checkout.Server);
+        var after = await client.Kv.RangeAsync(All);
+        (after.Header.ClusterId, after.Header.MemberId, after.Header.Revision).Should().Be((before.Header.ClusterId, before.Header.MemberId, 2));
+        after.Kvs.Should().Equal(before.Kvs);
+        await client.Kv.PutAsync(TakeoverLoad.Put("new"));
+        await cluster.Members[0].KillAsync();
+        (await cluster.RefusalAsync(etcd, Checkout.Etcd, "--force-new-cluster")).Should().Contain("invalid datadir");
+        Fingerprint(data).Should().Equal(files);
+
+        await cluster.StartAllAsync(Checkout.Server);
+        (await RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Should().StartWith("removed etcd's files: ");
+        EtcdFiles(data).Sum(static file => new FileInfo(file).Length).Should().BeLessThan(200);
+        await cluster.Members[0].TerminateAsync();
+        await RunAsync(Checkout.Ctl, ["defrag", .. directories]);
+        await cluster.StartAllAsync(Checkout.Server);
+        (await client.Kv.RangeAsync(All)).Count.Should().Be(2);
+    }
+
+    /// <summary>The only voter goes to KvStore and back to etcd, by the guide. Then the restored directory is taken over before etcd has used it.</summary>
+    [Fact]
+    public async Task WayBack_AfterTheTakeover_KeepsWhatKvStoreWrote()
+    {
+        using var cluster = await StartAsync(1);
+        using var client = cluster.Client(user: null, cluster.Members);
+        await cluster.Members[0].TerminateAsync();
+        await cluster.StartAllAsync(Checkout.Server);
+        await client.Kv.PutAsync(TakeoverLoad.Put("new"));
+        await cluster.GoBackAsync();
+        (await client.Kv.RangeAsync(All)).Kvs.Single().Key.ToStringUtf8().Should().Be("new");
+        await cluster.Members[0].KillAsync();
+
+        var (member, restored) = (cluster.Members[0], cluster.PathOf("restored"));
+        await RunAsync(Etcdutl, "snapshot", "restore", cluster.PathOf("back.db"), "--data-dir", restored, "--name", member.Name,
+            "--initial-cluster", FlagOf(member, "--initial-cluster"), "--initial-advertise-peer-urls", FlagOf(member, "--listen-peer-urls"));
+        await cluster.StartBeside(member, Checkout.Server, "--data-dir", restored).UntilReadyAsync();
+        (await client.Kv.PutAsync(TakeoverLoad.Put("again"))).Header.Revision.Should().Be(3);
+    }
+
+    /// <summary>The learner is converted while etcd's voter runs, so it waits.</summary>
+    [Fact]
+    public async Task Member_BesideEtcd_NeverStartsEmpty_AndCanGoBack()
+    {
+        using var cluster = await StartAsync(1);
+        await cluster.AddLearnerAsync();
+        var check = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]);
+        (check.ExitCode, check.Output.Contains("together: m1\nlast: ", StringComparison.Ordinal)).Should().Be((1, true), check.Output + check.Errors);
+        check.Errors.Should().Contain("does not answer (it has never started)");
+        await cluster.Start(1, Checkout.Etcd).UntilReadyAsync();
+        var learner = cluster.Members[1];
+        await learner.TerminateAsync();
+        (await cluster.RefusalAsync(learner, Checkout.Server, "--data-dir", cluster.PathOf("empty"), "--initial-cluster-state", "new"))
+            .Should().Contain("KvStore cannot join etcd");
+
+        await UntilLoggedAsync(cluster.Start(1, Checkout.Server), "opened the member");
+        await cluster.Members[1].TerminateAsync();
+        await cluster.Start(1, Checkout.Etcd).UntilReadyAsync();
+        using var root = cluster.Client(user: null, cluster.Members[0]);
+        var members = (await root.Cluster.ListAsync(new MemberListRequest())).Members;
+
+        await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
+        await cluster.StartAllAsync(Checkout.Server);
+        (await root.Cluster.ListAsync(new MemberListRequest { Linearizable = true })).Members.Should().BeEquivalentTo(members);
+    }
+
+    /// <summary>The second voter never starts. The first one is converted on a disk that hangs, and then asks for votes in vain.</summary>
+    [Fact]
+    public async Task Member_ThatConvertsOrWaits_IsAliveAndNotReady_AndLeavesTheWayBackOpen()
+    {
+        using var folder = new TestFolder();
+        using var disk = await HangingDisk.CreateAsync();
+        using var http = new HttpClient();
+        var (data, ports) = (folder.Combine("data"), FreePorts.Take(2));
+        using var etcd = ServerProcess.OneMember(Checkout.Etcd, data, "--strict-reconfig-check=false", "--heartbeat-interval=10", "--election-timeout=100");
+        etcd.Start();
+        await etcd.UntilReadyAsync();
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "member", "add", "second", $"--peer-urls=http://127.0.0.1:{ports[1]}");
+        await etcd.TerminateAsync();
+        async Task<HttpStatusCode> ProbeAsync(string path) => (await http.GetAsync(new Uri($"http://127.0.0.1:{ports[0]}{path}"))).StatusCode;
+
+        disk.Hang(DiskCall.Sync, "snap/kvstore/");
+        using var ours = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort,
+            [.. etcd.Arguments, "--pre-vote=false", $"--listen-metrics-urls=http://127.0.0.1:{ports[0]}"], disk.Environment);
+        ours.Start();
+        await disk.UntilHeldAsync();
+        (await ProbeAsync("/livez"), await ProbeAsync("/health?serializable=true"), await ProbeAsync("/readyz"))
+            .Should().Be((HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable));
+        disk.Release();
+
+        await UntilAsync(() => ours.Process.HasExited || ours.Process.Errors.AsSpan().Count("candidate") >= 10, () => ours.Process.Errors);
+        (await ProbeAsync("/livez")).Should().Be(HttpStatusCode.OK);
+        ours.Process.Errors.Should().NotContain("took over").And.NotContain("opened the client ports");
+        File.Exists(Path.Combine(data, "proxy")).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task KeysOfTheV2Api_AreRefused_UntilTheRemedyIsFollowed()
+    {
+        using var folder = new TestFolder();
+        var data = folder.Combine("data");
+        using var etcd = ServerProcess.OneMember(Checkout.Etcd, data, "--enable-v2");
+        using var http = new HttpClient();
+        var key = new Uri($"http://{etcd.Endpoint}/v2/keys/old?value=1");
+        etcd.Start();
+        await etcd.UntilReadyAsync();
+        (await http.PutAsync(key, content: null)).StatusCode.Should().Be(HttpStatusCode.Created);
+        await etcd.TerminateAsync();
+        var entries = Directory.GetFileSystemEntries(data, "*", SearchOption.AllDirectories);
+        using var ours = ServerProcess.OneMember(Checkout.Server, data);
+        ours.Start();
+        await UntilLoggedAsync(ours, "it has keys of the v2 API, such as /old");
+        await ours.Process.WaitForExitAsync(Patience);
+        Directory.GetFileSystemEntries(data, "*", SearchOption.AllDirectories).Should().BeEquivalentTo(entries);
+
+        using var again = etcd.With("--snapshot-count=1");
+        again.Start();
+        await again.UntilReadyAsync();
+        (await http.DeleteAsync(key)).StatusCode.Should().Be(HttpStatusCode.OK);
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "put", "old", "1");
+        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "put", "old", "2");
+        await again.TerminateAsync();
+        ours.Start();
+        await ours.UntilReadyAsync();
+    }
+}

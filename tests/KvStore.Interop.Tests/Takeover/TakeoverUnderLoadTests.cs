@@ -1,0 +1,140 @@
+using System.Diagnostics;
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Interop.Tests;
+
+/// <summary>A cluster of etcd with TLS and users is taken over under load, with kills before and during the conversion.</summary>
+public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
+{
+    private const string Converted = "converted etcd's data directory";
+
+    /// <summary>The lines of a start after which it may be killed.</summary>
+    private static readonly string[] Steps = ["starting KvStore", "converting etcd's data directory", Converted, "opened the member"];
+
+    /// <summary>The first round has three members. Further ones also have five, change the order, and go back to etcd.</summary>
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
+
+    /// <summary>With this much data, nothing is killed during the conversion, and the pause of the writes is checked.</summary>
+    private static int Megabytes => Number("KVSTORE_TAKEOVER_MB", 0);
+
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public async Task Cluster_UnderLoad_KeepsEverythingThatWasAcknowledged(int seed)
+    {
+        var random = new Random(seed);
+        var count = seed % 2 == 0 ? 3 : 5;
+        using var cluster = await EtcdCluster.StartAsync(count, _ => [$"--snapshot-count={(seed % 3 == 0 ? 50 : 100_000)}"]);
+        using var writer = cluster.Client("writer", cluster.Members);
+        await FillAsync(writer, random);
+        await using var load = new TakeoverLoad(writer);
+        await load.StartAsync();
+
+        var minority = seed % 5 == 4 ? [] : await MinorityAsync(cluster);
+        await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
+        await load.UntilMoreAsync();
+        if (seed % 4 == 1 && minority is [var returning, ..])
+        {
+            await cluster.Members[returning].KillAsync();
+            await cluster.Start(returning, Checkout.Etcd).UntilReadyAsync();
+            await load.UntilMoreAsync();
+            await ReplaceAsync(cluster, returning, random);
+        }
+
+        var rest = Enumerable.Range(0, count).Except(minority).ToList();
+        await Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
+        await Task.WhenAll(cluster.Members.Select(static member => member.UntilReadyAsync()));
+        await load.UntilMoreAsync();
+
+        var members = cluster.Members.ConvertAll(member => cluster.Client(user: null, member));
+        await load.CheckAsync(members);
+        output.WriteLine($"{count} members, {minority.Count} first: writes paused for {load.LongestPause.TotalSeconds:F1} s");
+        var hash = await LastHashOfEtcdAsync(cluster, cluster.Members[rest[^1]]);
+        foreach (var member in members)
+            (await member.Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision })).Hash.Should().Be(hash.Value);
+        (await members[0].Maintenance.AlarmsAsync()).Alarms.Should().BeEmpty();
+        if (seed % 4 == 2)
+        {
+            await cluster.GoBackAsync();
+            (await members[^1].Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision })).Hash.Should().Be(hash.Value);
+            // A client that kept running would hang: etcd waits for the index in its token.
+            using var restarted = cluster.Client("writer", cluster.Members);
+            await restarted.Kv.PutAsync(TakeoverLoad.Put("back"));
+        }
+
+        members.ForEach(static member => member.Dispose());
+        (Megabytes == 0 || load.LongestPause <= TimeSpan.FromSeconds(10)).Should().BeTrue($"writes paused for {load.LongestPause}");
+    }
+
+    private static int Number(string variable, int otherwise) =>
+        Environment.GetEnvironmentVariable(variable) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : otherwise;
+
+    /// <summary>Values of 4 KB, the usual size in Kubernetes.</summary>
+    private static async Task FillAsync(Client.KvClient client, Random random)
+    {
+        var value = new byte[4000];
+        for (var batch = 0; batch < Megabytes * 5 / 2; batch++)
+        {
+            var txn = new TxnRequest();
+            for (var i = 0; i < 100; i++)
+            {
+                random.NextBytes(value);
+                txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"fill/{batch}/{i}"), Value = ByteString.CopyFrom(value) } });
+            }
+
+            await client.Kv.TxnAsync(txn);
+        }
+    }
+
+    /// <summary>The members that `kvctl takeover check` names first.</summary>
+    private static async Task<List<int>> MinorityAsync(EtcdCluster cluster)
+    {
+        var advice = await EtcdCluster.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]);
+        var names = advice.Split('\n').Single(static line => line.StartsWith("first: ", StringComparison.Ordinal)).Split(' ')[1..];
+        names.Should().HaveCount(cluster.Members.Count / 2, advice);
+        return [.. names.Select(name => cluster.Members.FindIndex(member => member.Name == name))];
+    }
+
+    private async Task ReplaceAsync(EtcdCluster cluster, int member, Random random)
+    {
+        var (clock, isClean) = (Stopwatch.StartNew(), random.Next(3) == 0);
+        await (isClean ? cluster.Members[member].TerminateAsync() : cluster.Members[member].KillAsync());
+        var stopped = clock.Elapsed;
+        if (Megabytes == 0 && random.Next(3) > 0)
+        {
+            await EtcdCluster.UntilLoggedAsync(cluster.Start(member, Checkout.Server), Steps[random.Next(Steps.Length)]);
+            await cluster.Members[member].KillAsync();
+        }
+
+        await EtcdCluster.UntilLoggedAsync(cluster.Start(member, Checkout.Server), "opened the member");
+        output.WriteLine($"m{member + 1}: etcd ended after {stopped.TotalSeconds:F1} s ({(isClean ? "SIGTERM" : "SIGKILL")}), KvStore ran after {clock.Elapsed.TotalSeconds:F1} s");
+    }
+
+    /// <summary>etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it knew to be committed.</summary>
+    private static async Task<(long Revision, uint Value)> LastHashOfEtcdAsync(EtcdCluster cluster, ServerProcess member)
+    {
+        var (data, copy) = (cluster.PathOf(member.Name), cluster.PathOf("copy"));
+        foreach (var file in EtcdCluster.EtcdFiles(data).Where(static file => !file.EndsWith(".tmp", StringComparison.Ordinal)))
+        {
+            var target = Path.Combine(copy, Path.GetRelativePath(data, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+            // KvStore still holds etcd's lock on the database, which File.Copy would need.
+            await EtcdCluster.RunAsync("cp", file, target);
+        }
+
+        var ports = FreePorts.Take(2);
+        using var etcd = new ServerProcess(Checkout.Etcd, member.Name, ports[0], ports[1],
+        [
+            .. member.Arguments, "--data-dir", copy, "--force-new-cluster", "--heartbeat-interval=10", "--election-timeout=100",
+            "--listen-client-urls", $"https://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"https://127.0.0.1:{ports[1]}",
+        ]);
+        etcd.Start();
+        await etcd.UntilReadyAsync();
+        using var client = cluster.Client(user: null, etcd);
+        var written = await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("w"), RangeEnd = ByteString.CopyFromUtf8("x") });
+        var revision = written.Kvs.Max(static pair => pair.ModRevision);
+        return (revision, (await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = revision })).Hash);
+    }
+}

@@ -1,0 +1,213 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Simulation;
+using static KvStore.Node.Tests.EtcdMember;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>Simulated members start on etcd's files: T-1 to T-3.</summary>
+public sealed class TakeoverTests
+{
+    private const string Marker = "data/proxy";
+    private const string Database = "data/member/snap/db";
+
+    /// <summary>The first two have different terms, and learn the higher one from each other. The others have run on since.</summary>
+    [Fact]
+    public void Minority_KeepsTheWayBackOpen_UntilTheOthersCome()
+    {
+        var cluster = Stopped(seed: 1, (8, 6, 2), (9, 9, 3), (30, 25, 3), (30, 28, 3), (31, 20, 3));
+        var first = cluster.Members.Take(2).ToList();
+        first.ForEach(member => member.Start());
+        cluster.Run(TimeSpan.FromSeconds(30));
+        first.Select(member => (member.Status.Term.Value, TakeoverFiles.Find(member.Disk, Places))).Should().AllBeEquivalentTo((3UL, DirectoryOwner.Etcd));
+
+        foreach (var member in cluster.Members.Skip(2))
+            member.Start();
+        var leader = cluster.Leader();
+        cluster.AwaitOk(leader, leader.Put("after", "v"));
+        cluster.UntilConverged();
+        foreach (var member in cluster.Members)
+        {
+            (member.Get("k6"), member.Get("k30"), member.Get("after"), member.CurrentRevision).Should().Be(("v", "v", "v", leader.CurrentRevision));
+            TakeoverFiles.Find(member.Disk.CopyOfDurable(), Places).Should().Be(DirectoryOwner.TakenOver);
+        }
+    }
+
+    /// <summary>It does not vote, and the snapshot has the leader's last entry, so it appends nothing either.</summary>
+    [Fact]
+    public void LateMember_TakesOver_WhenItInstallsASnapshot()
+    {
+        var cluster = Stopped(seed: 2, (8, 6, 2), (30, 25, 2), (30, 28, 2));
+        var late = cluster.Members[0];
+        foreach (var member in cluster.Members.Skip(1))
+            member.Start();
+        cluster.Leader();
+        cluster.Run(TimeSpan.FromSeconds(5));
+        late.Start();
+        cluster.Until(() => late.Get("k30") is not null, "the snapshot");
+        late.Disk.Exists(Marker).Should().BeTrue();
+    }
+
+    [Fact]
+    public void Member_ThatWentBackToEtcd_IsConvertedAgain()
+    {
+        var cluster = Stopped(seed: 3, (8, 6, 2), (8, 6, 2), (8, 6, 2));
+        var member = cluster.Members[0];
+        member.Start();
+        cluster.Run(TimeSpan.FromSeconds(5));
+        member.Kill();
+        Files(cluster, member, (20, 15, 4)).WriteTo(member.Disk);
+        member.Start();
+        cluster.Until(() => member.Get("k20") is not null, "what etcd wrote meanwhile");
+        member.Status.Term.Should().Be(new Term(4));
+    }
+
+    /// <summary>Each call of a start and a first write goes wrong once. etcd's files stay, and the next start has every key.</summary>
+    [Theory]
+    [InlineData(DiskFault.CrashBefore)]
+    [InlineData(DiskFault.CrashAfter)]
+    [InlineData(DiskFault.FailNoSpace)]
+    public void Fault_AtAnyCall_LosesNothing(DiskFault fault)
+    {
+        var owners = new HashSet<DirectoryOwner>();
+        for (var (nth, isReached) = (1, true); isReached; nth++)
+        {
+            var cluster = Stopped((ulong)nth, (10, 5, 2));
+            var member = cluster.Members[0];
+            var (before, faultAt) = (EtcdFiles(member), member.Disk.Calls + nth);
+            member.Disk.FaultOnce(nth, fault);
+            member.Start();
+            cluster.Until(() => !member.IsAlive || member.Status.IsLeader, "a leader");
+            var put = member.IsAlive ? member.Put("new", "v") : RequestId.None;
+            cluster.Until(() => !member.IsAlive || member.Answers.TryGet(put, out _), "an answer");
+            var isAcknowledged = member.Answers.TryGet(put, out var reply) && reply.Error is null;
+            isReached = member.Disk.Calls >= faultAt;
+            member.LosePower(nth % 2 == 0 ? PowerLoss.KeepSome : PowerLoss.LoseAll);
+
+            EtcdFiles(member).Should().Equal(before);
+            owners.Add(TakeoverFiles.Find(member.Disk, Places));
+            (member.Disk.Exists(Marker) || !isAcknowledged).Should().BeTrue($"call {nth}: etcd must not start without an acknowledged write");
+            member.Start();
+            cluster.AwaitOk(cluster.Leader(), member.Read());
+            (member.Get("k2"), member.Get("k10"), member.Get("new") is not null || !isAcknowledged).Should().Be(("v", "v", true), $"call {nth}");
+        }
+
+        owners.Should().BeEquivalentTo([DirectoryOwner.Etcd, DirectoryOwner.TakenOver]);
+    }
+
+    [Fact]
+    public void FullDisk_IsExplained_AndTheSpaceIsGivenBack()
+    {
+        var member = Stopped(seed: 4, (10, 5, 2)).Members[0];
+        var used = member.Disk.UsedBytes;
+        member.Disk.CapacityBytes = used + Places.Wal.SegmentBytes + 10;
+        member.Start();
+        member.EndedBecause.Should().Contain("the conversion needs up to 67 MB: free that space, or start etcd again");
+        member.Disk.UsedBytes.Should().Be(used);
+    }
+
+    [Theory]
+    [InlineData(Marker, "data/proxy was deleted, so etcd may have run since")]
+    [InlineData("data/member/snap/kvstore", "its store data/member/snap/kvstore is missing")]
+    [InlineData("data/member/snap/kvstore " + Marker, "its store data/member/snap/kvstore is missing")]
+    [InlineData("data/member/snap/kvstore data/member/wal/kvstore", "its store data/member/snap/kvstore is missing")]
+    [InlineData("data/member/wal/kvstore", "the log is missing")]
+    public void PartsOfATakeover_ThatAreLost_NeverBringBackEtcdsData(string lost, string expected)
+    {
+        var (_, member) = TakenOver();
+        foreach (var path in lost.Split(' '))
+        {
+            member.Disk.Delete(path);
+            member.Disk.DeleteDirectory(path);
+        }
+
+        member.Start();
+        member.EndedBecause.Should().Contain(expected);
+    }
+
+    [Fact]
+    public void Removal_InterruptedAtAnyCall_LeavesTheMemberWhole()
+    {
+        for (var (nth, isDone) = (1, false); !isDone; nth++)
+        {
+            var (cluster, member) = TakenOver();
+            member.Disk.FaultOnce(nth, DiskFault.CrashAfter);
+            isDone = Record.Exception(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)) is null;
+            member.LosePower(PowerLoss.KeepSome);
+            member.Start();
+            cluster.AwaitOk(cluster.Leader(), member.Read());
+            member.Get("new").Should().Be("v");
+            TakeoverFiles.RemoveEtcdFiles(member.Disk, Places);
+            member.Disk.List(Places.WalDirectory).Should().Equal("kvstore");
+            member.Disk.ReadAll(Database).Length.Should().BeLessThan(200);
+        }
+    }
+
+    [Fact]
+    public void Removal_BeforeTheTakeover_IsRefused()
+    {
+        var member = Stopped(seed: 6, (8, 6, 2), (8, 6, 2), (8, 6, 2)).Members[0];
+        member.Start();
+        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*still the member's data");
+    }
+
+    [Fact]
+    public void OwnDirectory_WithAStrayDatabaseOfEtcd_IsOpened_ButNotWithEtcdsLog()
+    {
+        var cluster = TestCluster.Found(1, seed: 7);
+        var disk = cluster.Leader().Disk;
+        disk.WriteAll(Database, "bolt"u8);
+        TakeoverFiles.Find(disk, Places).Should().Be(DirectoryOwner.KvStore);
+        new EtcdLogWriter(member: 1).WriteTo(disk, "other");
+        Invoking(() => TakeoverFiles.Find(disk, Places with { WalDirectory = "other" })).Should().ThrowExactly<StorageException>().WithMessage("other has a log of etcd*");
+    }
+
+    private static (TestCluster Cluster, TestMember Member) TakenOver()
+    {
+        var cluster = Stopped(seed: 5, (10, 5, 2));
+        var member = cluster.Members[0];
+        member.Start();
+        cluster.AwaitOk(cluster.Leader(), member.Put("new", "v"));
+        member.Kill();
+        return (cluster, member);
+    }
+
+    /// <summary>Members of etcd, each with the end of its log, the end of its database, and its term.</summary>
+    private static TestCluster Stopped(ulong seed, params (ulong Last, ulong Applied, ulong Term)[] states)
+    {
+        var cluster = TestCluster.Founded(states.Length, seed);
+        foreach (var (member, state) in cluster.Members.Zip(states))
+        {
+            Files(cluster, member, state).WriteTo(member.Disk);
+            member.Plan = BootstrapPlan.Restart;
+            member.BeforeStart = AsTheServer;
+        }
+
+        return cluster;
+    }
+
+    private static EtcdMember Files(TestCluster cluster, TestMember member, (ulong Last, ulong Applied, ulong Term) state)
+    {
+        var etcd = new EtcdMember(member.Id.Value, [.. cluster.Members.Select(founder => founder.Id.Value)]).PutUpTo(state.Last);
+        etcd.Log.Save(state.Term, cluster.Members[^1].Id.Value, Math.Min(state.Last, 30));
+        etcd.Applied = state.Applied;
+        return etcd;
+    }
+
+    private static (NodePlatform, NodeOptions) AsTheServer(NodePlatform platform, NodeOptions options)
+    {
+        void Take() => TakeoverFiles.Take(platform.Files, options);
+        if (TakeoverFiles.Find(platform.Files, options) == DirectoryOwner.TakenOver)
+        {
+            Take();
+            return (platform, TakeoverFiles.InUse(platform.Files, options));
+        }
+
+        // A simulated store is not on the simulated disk, so it does not go with its directory.
+        platform.Stores.Destroy(TakeoverFiles.Converted(options).StoreDirectory + "/db-1");
+        EtcdDirectory.Read(platform.Files, options).Convert(platform.Stores, static _ => { });
+        return (platform with { BeforePromise = Take }, TakeoverFiles.InUse(platform.Files, options));
+    }
+
+    private static byte[] EtcdFiles(TestMember member) => [.. member.Disk.ReadAll(Database), .. member.Disk.ReadAll(EtcdLogWriter.PathOf(Places.WalDirectory, 0))];
+}
