@@ -59,6 +59,18 @@ public abstract record NodeRequest(NodeLane Lane)
     /// <summary>Returns a copy that the caller no longer needs or waits for. There is no answer; if the lane is full, send the request again.</summary>
     public sealed record GiveBackCopy(StoreCopy Copy) : NodeRequest(NodeLane.Background);
 
+    /// <summary>
+    /// The hash of the whole state at an entry that asked for it (zero: the last such entry). The answer is a StateHash, or empty if this
+    /// run has not applied that entry.
+    /// </summary>
+    public sealed record HashState(ulong Id) : NodeRequest(NodeLane.Background);
+
+    /// <summary>Sends the store to a member that expects it for a repair. There is no answer.</summary>
+    public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);
+
+    /// <summary>The next store from the repair's source is not offered to raft, but kept for the repair. Null ends this. There is no answer.</summary>
+    public sealed record ExpectStore(StoreRepair? Repair) : NodeRequest(NodeLane.Background);
+
     public sealed record ReadIndexRequest() : NodeRequest(NodeLane.Consensus);
 
     public sealed record StopRequest() : NodeRequest(NodeLane.Consensus);

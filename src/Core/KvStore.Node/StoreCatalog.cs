@@ -147,13 +147,15 @@ internal sealed class StoreCatalog
 
     /// <summary>
     /// Makes the store at this path the member's store, durably, and marks the old one for removal. If the store does not come from
-    /// this member's log, <paramref name="logBegins"/> is the entry after which the log must start.
+    /// this member's log, <paramref name="logBegins"/> is the entry after which the log must start. With
+    /// <paramref name="keepsOld"/>, the catalog forgets the old store instead, and so never removes it.
     /// </summary>
-    public void Adopt(string path, (LogIndex Index, Term Term)? logBegins = null)
+    public void Adopt(string path, (LogIndex Index, Term Term)? logBegins = null, bool keepsOld = false)
     {
         var name = path[(_directory.Length + 1)..];
         Check.That(_discard.Remove(name), "only a store that this catalog created is adopted");
-        _discard.Add(_current);
+        if (!keepsOld)
+            _discard.Add(_current);
         _current = name;
         LogBegins = logBegins ?? LogBegins;
         Save();

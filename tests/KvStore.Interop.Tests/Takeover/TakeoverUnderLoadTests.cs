@@ -46,6 +46,10 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         var rest = Enumerable.Range(0, count).Except(minority).ToList();
         await Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
         await Task.WhenAll(cluster.Members.Select(static member => member.UntilReadyAsync()));
+        await EtcdCluster.UntilAsync(
+            () => cluster.Members.TrueForAll(member => File.Exists(cluster.PathOf(member.Name + "/member/snap/kvstore/compared"))),
+            () => "not all members have compared their state");
+        cluster.Members.ForEach(static member => member.Process.Errors.Should().NotContain("different states"));
         await load.UntilMoreAsync();
 
         var members = cluster.Members.ConvertAll(member => cluster.Client(user: null, member));

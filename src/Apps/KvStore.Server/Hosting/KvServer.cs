@@ -49,6 +49,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly QuorumLog _quorum;
     private readonly StallLog _stalls;
     private readonly StartProbes _probes = new();
+    private readonly TaskCompletionSource<StoreRepair> _repair = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Takeover? _takeover;
     private AuditLog? _audit;
     private KvNode? _node;
@@ -94,12 +95,15 @@ internal sealed class KvServer : IAsyncDisposable
         _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member));
     }
 
-    public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, CancellationToken stop)
+    /// <summary>Completes if the member has fetched a store that is to replace its own. It must be stopped for that.</summary>
+    public Task<StoreRepair> Repair => _repair.Task;
+
+    public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, bool wasRepaired, CancellationToken stop)
     {
         var server = new KvServer(options, logger, ending);
         try
         {
-            await server.StartAsync(stop).ConfigureAwait(false);
+            await server.StartAsync(wasRepaired, stop).ConfigureAwait(false);
             return server;
         }
         catch
@@ -151,7 +155,7 @@ internal sealed class KvServer : IAsyncDisposable
         _logger.Info("closed etcd server", ("name", _options.Name), ("data-dir", _options.DataDirectory));
     }
 
-    private async Task StartAsync(CancellationToken stop)
+    private async Task StartAsync(bool wasRepaired, CancellationToken stop)
     {
         _logger.Info("starting", ("name", _options.Name), ("data-dir", _options.DataDirectory), ("rocksdb", RocksLibrary.LoadedName),
             ("initial-cluster", string.Join(',', _options.InitialCluster.Select(entry => entry.Key))));
@@ -193,6 +197,9 @@ internal sealed class KvServer : IAsyncDisposable
         _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
+        var comparison = new TakeoverComparison(_node, _services.Calls, _network, _logger);
+        comparison.AnswerPeers();
+        var isUncompared = TakeoverFiles.IsUncompared(new OsFileSystem(), NodeSetup.AsGiven(_options));
 
         _network.RefuseStreamsOf(IsDismissed);
         await ListenForPeersAsync(_network).ConfigureAwait(false);
@@ -203,12 +210,35 @@ internal sealed class KvServer : IAsyncDisposable
         await _probes.DisposeAsync().ConfigureAwait(false);
         await _clientListeners.ShowMetricsAsync().ConfigureAwait(false);
         var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
-        await maintenance.CheckAsync(stop).ConfigureAwait(false);
+        // The initial check would stop a member that the comparison is about to repair.
+        if (!isUncompared)
+            await maintenance.CheckAsync(stop).ConfigureAwait(false);
         maintenance.Start(_stopping.Token);
         _auth.Start(_stopping.Token);
         _ = new MemoryTrimmer(_descriptors.Clients, _logger).RunAsync(_stopping.Token);
         _serving = ServeWhenReadyAsync(_node, _services, _clientListeners);
         _ = WatchForTheEndAsync(_node);
+        if (isUncompared)
+            _ = CompareAsync(comparison, wasRepaired, _stopping.Token);
+    }
+
+    private async Task CompareAsync(TakeoverComparison comparison, bool wasRepaired, CancellationToken stopping)
+    {
+        try
+        {
+            await _serving.ConfigureAwait(false);
+            stopping.ThrowIfCancellationRequested();
+            var (isSound, repair) = await comparison.RunAsync(wasRepaired, stopping).ConfigureAwait(false);
+            if (isSound)
+                TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync), NodeSetup.AsGiven(_options));
+            if (repair is not null)
+                _repair.SetResult(repair);
+        }
+        catch (Exception failed)
+        {
+            if (!stopping.IsCancellationRequested)
+                _logger.Fail(failed, "the comparison after the takeover stopped after an error; restart the member to resume it");
+        }
     }
 
     private async Task ConvertAsync(Takeover takeover, CancellationToken stop)

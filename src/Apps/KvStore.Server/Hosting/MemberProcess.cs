@@ -103,7 +103,15 @@ internal static class MemberProcess
         KvServer? server = null;
         try
         {
-            server = await KvServer.StartAsync(options, logger, ending, stop.Asked).ConfigureAwait(false);
+            server = await KvServer.StartAsync(options, logger, ending, wasRepaired: false, stop.Asked).ConfigureAwait(false);
+            if (await Task.WhenAny(ending.Task, server.Repair).ConfigureAwait(false) == server.Repair)
+            {
+                (var differing, server) = (server, null);
+                await differing.DisposeAsync().ConfigureAwait(false);
+                NodeSetup.ReplaceStore(options, await differing.Repair.ConfigureAwait(false), logger);
+                server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked).ConfigureAwait(false);
+            }
+
             return await ending.Task.ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)

@@ -54,6 +54,14 @@ internal static class NodeSetup
         return new HistoryGate(file, node.Opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
     }
 
+    /// <summary>Call this while the member is stopped.</summary>
+    public static void ReplaceStore(ServerOptions options, StoreRepair repair, ILogger logger)
+    {
+        var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
+        if (repair.Finish(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), Places(options)) is { } old)
+            logger.Warn("replaced this member's store with that of a majority; delete the old one when you no longer need it", ("old-store", old));
+    }
+
     /// <summary>The directories of the store's tables and the log's segments.</summary>
     public static IReadOnlyList<string> FileDirectories(ServerOptions options)
     {

@@ -110,6 +110,9 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 _replaced.Add((replaced.Before, GraceTicks()));
                 _store = replaced.Now;
                 break;
+            case BackgroundMessage.HashState state:
+                _hashes.States.Add(state.Id, state.Tables, state.View);
+                break;
             case BackgroundMessage.Ask asked:
                 Answer(asked.Id, asked.Request);
                 break;
@@ -128,6 +131,15 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         {
             case NodeRequest.HashKv hash:
                 _hashes.Add(id, hash.At, _store.Mvcc);
+                break;
+            case NodeRequest.HashState state:
+                _hashes.States.Answer(id, state.Id);
+                break;
+            case NodeRequest.SendStore send:
+                _sender.Begin(send.To, send.Term, _store.Store, _now);
+                break;
+            case NodeRequest.ExpectStore expect:
+                _receiver.Repair = expect.Repair;
                 break;
             case NodeRequest.CopyStore copy:
                 _copies.Make(id, copy.Copy, _store);

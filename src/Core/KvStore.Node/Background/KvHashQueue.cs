@@ -16,7 +16,10 @@ internal sealed class KvHashQueue(IReplies<Reply> replies)
 
     private readonly Queue<(RequestId Request, MvccView View, KvHash Hash)> _jobs = new();
 
-    public bool HasWork => _jobs.Count > 0;
+    /// <summary>The hashes that members requested from each other. They advance with the same steps.</summary>
+    public StateHashes States { get; } = new(replies);
+
+    public bool HasWork => _jobs.Count > 0 || States.HasWork;
 
     public void Add(RequestId request, Revision at, MvccStore store)
     {
@@ -38,6 +41,7 @@ internal sealed class KvHashQueue(IReplies<Reply> replies)
     /// <summary>Continues the first hash by one step.</summary>
     public void Advance(int revisionsMax)
     {
+        States.Advance(revisionsMax);
         if (!_jobs.TryPeek(out var job) || !job.Hash.Next(revisionsMax))
             return;
         _jobs.Dequeue();
@@ -51,6 +55,7 @@ internal sealed class KvHashQueue(IReplies<Reply> replies)
 
     public void Close()
     {
+        States.Close();
         while (_jobs.TryDequeue(out var job))
             job.View.Dispose();
     }

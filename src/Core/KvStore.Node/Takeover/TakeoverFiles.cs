@@ -8,7 +8,7 @@ namespace KvStore.Node;
 /// <code>
 /// proxy                      the marker; etcd refuses a directory that has this name beside "member"
 /// member/snap/db, *.snap     etcd's
-/// member/snap/kvstore/       the store, and the file "taken"
+/// member/snap/kvstore/       the store, and the files "taken" and "compared"
 /// member/wal/*.wal           etcd's; or in --wal-dir
 /// member/wal/kvstore/        the log, and the file "taken"
 /// </code>
@@ -88,6 +88,12 @@ public static class TakeoverFiles
             Ensure(files, TakenIn(own.WalDirectory), own.WalDirectory);
     }
 
+    /// <summary>True if the member was converted, and has not yet found that a majority has the same state.</summary>
+    public static bool IsUncompared(IFileSystem files, NodeOptions given) =>
+        InUse(files, given).StoreDirectory != given.StoreDirectory && !files.Exists(ComparedOf(given));
+
+    public static void MarkCompared(IFileSystem files, NodeOptions etcd) => Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
+
     /// <summary>True until <see cref="RemoveEtcdFiles"/> has ended.</summary>
     public static bool HasEtcdFiles(IFileSystem files, NodeOptions etcd) => EtcdLog.Segments(files, etcd.WalDirectory).Count > 0;
 
@@ -123,6 +129,8 @@ public static class TakeoverFiles
     private static bool HasStore(IFileSystem files, NodeOptions places) => files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
 
     private static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
+
+    private static string ComparedOf(NodeOptions etcd) => Converted(etcd).StoreDirectory + "/compared";
 
     private static string TakenIn(string directory) => directory + "/taken";
 

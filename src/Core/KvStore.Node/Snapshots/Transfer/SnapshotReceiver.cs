@@ -18,6 +18,9 @@ internal sealed class SnapshotReceiver(
 
     public bool HasWork => _incoming is not null;
 
+    /// <summary>While this is set, a store from its source is taken even if it is older than this member's, and raft does not hear of it.</summary>
+    public StoreRepair? Repair { get; set; }
+
     public void OnPart(MemberId from, SnapshotPart part, MvccStore present, LogIndex applied, Instant now)
     {
         try
@@ -71,7 +74,7 @@ internal sealed class SnapshotReceiver(
 
     private void OnManifest(MemberId from, SnapshotPart.Manifest manifest, LogIndex applied, Instant now)
     {
-        if (_complete == (from, manifest.Id) || manifest.Snapshot.Index <= applied)
+        if (_complete == (from, manifest.Id) || (manifest.Snapshot.Index <= applied && RepairFrom(from) is null))
         {
             sender.Send(from, new SnapshotPart.Complete(manifest.Id));
             return;
@@ -93,6 +96,7 @@ internal sealed class SnapshotReceiver(
         Abandon("replaced by a snapshot from a later leader");
         var (path, store) = catalog.BeginStore();
         _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now };
+        RepairFrom(from)?.Stage = RepairStage.Receiving;
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveStarted, from.Value, manifest.Snapshot.Index.Value));
         sender.Send(from, new SnapshotPart.Received(manifest.Id, 0));
     }
@@ -135,7 +139,8 @@ internal sealed class SnapshotReceiver(
     private void Finish(IncomingSnapshot incoming, MvccStore present)
     {
         using var view = present.OpenView();
-        if (!incoming.TryFinish(view.Current))
+        var repair = RepairFrom(incoming.From);
+        if (!incoming.TryFinish(repair is null ? view.Current : Revision.Zero))
         {
             Abandon("the data does not match the manifest");
             sender.Send(incoming.From, new SnapshotPart.Refused(incoming.Id));
@@ -144,11 +149,23 @@ internal sealed class SnapshotReceiver(
 
         _incoming = null;
         _complete = (incoming.From, incoming.Id);
-        _offered.Add(incoming.Path, incoming.Store);
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: ""));
-        consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotArrived(incoming.Snapshot, incoming.From, incoming.Term, incoming.Path)));
+        if (repair is null)
+        {
+            _offered.Add(incoming.Path, incoming.Store);
+            consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotArrived(incoming.Snapshot, incoming.From, incoming.Term, incoming.Path)));
+        }
+        else
+        {
+            incoming.Store.Dispose();
+            repair.OnReceived(incoming.Path);
+        }
+
         sender.Send(incoming.From, new SnapshotPart.Complete(incoming.Id));
     }
+
+    private StoreRepair? RepairFrom(MemberId member) =>
+        Repair is { Stage: RepairStage.Expected or RepairStage.Receiving } repair && repair.Source == member ? repair : null;
 
     private void Abandon(string reason)
     {
@@ -157,6 +174,7 @@ internal sealed class SnapshotReceiver(
         _incoming = null;
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
+        RepairFrom(incoming.From)?.Stage = RepairStage.Failed;
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: reason));
     }
 }

@@ -1,0 +1,57 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Wal;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Replaces the store of a member that differs from a majority with that of another member. The running member only receives the store.
+/// It is put in place while the member is stopped, so raft sees a restart, and the log with its votes and entries stays.
+/// </summary>
+/// <remarks>The Background lane sets the stage; any thread reads it. After a crash, the next start removes the received store.</remarks>
+public sealed class StoreRepair(MemberId source)
+{
+    private volatile RepairStage _stage;
+    private string _path = "";
+
+    public MemberId Source { get; } = source;
+
+    public RepairStage Stage
+    {
+        get => _stage;
+        internal set => _stage = value;
+    }
+
+    /// <summary>Makes the received store the store of the stopped member. The old one stays on disk, and is never removed.</summary>
+    /// <returns>The path of the old store. Null, and nothing is changed, if the log no longer has the entries after the received one.</returns>
+    public string? Finish(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
+    {
+        Check.That(Stage == RepairStage.Received, "only a complete store replaces the member's");
+        using var log = WriteAheadLog.Open(files, options.WalDirectory, options.Wal, NoTrace.Instance, out var recovered);
+        (LogIndex Index, Term Term) last;
+        using (var store = stores.Open(_path))
+            last = MetaRecords.ReadConsistent(store);
+        if (last.Index < recovered.Start.Index)
+            return null;
+        var catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
+        var old = catalog.Current;
+        catalog.Adopt(_path, last, keepsOld: true);
+        return old;
+    }
+
+    internal void OnReceived(string path)
+    {
+        _path = path;
+        Stage = RepairStage.Received;
+    }
+}
+
+public enum RepairStage
+{
+    /// <summary>The source has not begun to send.</summary>
+    Expected = 0,
+    Receiving,
+    Received,
+    Failed,
+}

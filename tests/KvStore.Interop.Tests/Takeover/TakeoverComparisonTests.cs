@@ -1,0 +1,89 @@
+using System.Text;
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Interop.Tests.EtcdCluster;
+
+namespace KvStore.Interop.Tests;
+
+/// <summary>Members of etcd whose databases differ. etcd's file has no checksums, so the tests change bytes in it.</summary>
+public sealed class TakeoverComparisonTests
+{
+    private const string Compared = "a majority has the same";
+
+    private const string Value = "the value of all members";
+
+    private static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
+
+    /// <summary>The initial corruption check, which kubeadm switches on, would stop that member before its repair.</summary>
+    [Fact]
+    public async Task Member_ThatDiffersFromAMajority_IsRepaired_AndKeepsItsOldStore()
+    {
+        using var cluster = await StoppedAsync("--experimental-initial-corrupt-check");
+        await ChangeAsync(cluster, "m3", Value, "THE");
+        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync()));
+        var odd = cluster.Start(2, Checkout.Server);
+        await UntilLoggedAsync(odd, Compared);
+
+        using var client = cluster.Client("writer", odd);
+        (await client.Kv.RangeAsync(Key)).Kvs.Single().Value.ToStringUtf8().Should().Be(Value);
+        await client.Kv.PutAsync(TakeoverLoad.Put("after"));
+        var kept = cluster.PathOf("m3/member/snap/kvstore/db-1");
+        odd.Process.Errors.Should().Contain($"\"old-store\":\"{kept}\"");
+        await odd.KillAsync();
+        await cluster.Start(2, Checkout.Server).UntilReadyAsync();
+        cluster.Members[2].Process.Errors.Should().Contain("initial corruption checking passed");
+        Directory.GetFiles(kept, "*.sst").Should().NotBeEmpty();
+    }
+
+    /// <summary>One has another value, and one another password.</summary>
+    [Fact]
+    public async Task Members_WithoutAMajority_RaiseTheAlarm_AndReplaceNothing()
+    {
+        using var cluster = await StoppedAsync();
+        await ChangeAsync(cluster, "m1", Value, "THE");
+        await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
+        await cluster.StartAllAsync(Checkout.Server);
+        await UntilAsync(() => cluster.Members.Exists(Raised), () => cluster.Members[0].Process.Errors);
+
+        using var client = cluster.Client(user: null, cluster.Members[2]);
+        (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
+        cluster.Members.Should().NotContain(static member => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal));
+
+        static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
+    }
+
+    private static async Task<EtcdCluster> StoppedAsync(params string[] flags)
+    {
+        var cluster = await StartAsync(3, _ => flags);
+        try
+        {
+            using var client = cluster.Client(user: null, cluster.Members[0]);
+            await client.Kv.PutAsync(new PutRequest { Key = Key.Key, Value = ByteString.CopyFromUtf8(Value) });
+            foreach (var member in cluster.Members)
+            {
+                using var one = cluster.Client(user: null, member);
+                await one.Kv.RangeAsync(Key);
+                // This writes the database.
+                await one.Maintenance.DefragmentAsync();
+            }
+
+            await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
+            return cluster;
+        }
+        catch
+        {
+            cluster.Dispose();
+            throw;
+        }
+    }
+
+    private static async Task ChangeAsync(EtcdCluster cluster, string member, string text, string newStart)
+    {
+        var path = cluster.PathOf(member + "/member/snap/db");
+        var bytes = await File.ReadAllBytesAsync(path);
+        var changed = Encoding.Latin1.GetString(bytes).Replace(text, newStart + text[newStart.Length..], StringComparison.Ordinal);
+        changed.Should().Contain(newStart);
+        await File.WriteAllBytesAsync(path, Encoding.Latin1.GetBytes(changed));
+    }
+}
