@@ -184,6 +184,11 @@ public sealed class ProxyCommandTests(Members members)
         line.Warnings.Should().ContainSingle().Which.Should().StartWith($"{flag.Split('=')[0]} has no effect");
     }
 
+    [Theory, InlineData("false"), InlineData("True"), InlineData("0")]
+    public void BooleanFlag_WithItsValueAsAWord_IsRefused(string word) =>
+        Invoking(() => new ProxyCommandLine(GrpcProxyFlags.Flags, ["start", "--insecure-skip-tls-verify", word]))
+            .Should().Throw<ConfigurationException>().WithMessage($"*write --insecure-skip-tls-verify={word}");
+
     [Fact]
     public void UnknownCipherSuite_WithTls_IsRefused() =>
         Invoking(() => new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, ["--auto-tls", "--listen-cipher-suites=a"])))

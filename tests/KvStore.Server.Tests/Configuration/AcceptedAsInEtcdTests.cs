@@ -23,7 +23,6 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
     [InlineData("--enable-log-rotation has no effect*", "--enable-log-rotation", "--log-outputs=/dev/stdout")]
     [InlineData("*maxage is negative; using 0", "--enable-log-rotation", "--log-outputs=a", "--log-rotation-config-json={\"maxage\":-1,\"compress\":null}")]
     [InlineData("scheme is HTTP while --peer-client-cert-auth is enabled*", "--peer-client-cert-auth")]
-    [InlineData("--client-cert-auth has no effect with --auto-tls*", "--auto-tls", "--client-cert-auth", "--listen-metrics-urls=https://127.0.0.1:1")]
     public void OddSetting_IsAWarning(string warning, params string[] arguments) =>
         Read(arguments).Warnings.Should().ContainSingle().Which.Should().Match(warning);
 
@@ -111,6 +110,12 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
         var tls = Read("--auto-tls", "--client-cert-auth", "--trusted-ca-file", authorities, "--listen-metrics-urls=https://127.0.0.1:1").ClientTls;
         (tls.TrustedAuthorities, tls.ClientCertificateDemanded).Should().Be((authorities, true));
     }
+
+    /// <summary>etcd starts, and lets every client in.</summary>
+    [Fact]
+    public void ClientAutoTls_WithACheckButNoCaFile_IsRefused() =>
+        Invoking(static () => Read("--auto-tls", "--client-cert-auth", "--listen-metrics-urls=https://127.0.0.1:1"))
+            .Should().Throw<ConfigurationException>().WithMessage("--client-cert-auth needs --trusted-ca-file*");
 
     [Fact]
     public void CipherSuite_ThatIsBroken_IsLeftOut()

@@ -20,12 +20,6 @@ internal static class TlsReader
         if (!_clientListeners.Any(flag => SpeaksTls(settings, flag)))
             return WithoutFiles(settings);
         var files = Read(settings, dataDirectory, "client", AutoTlsFlag, CertFileFlag, KeyFileFlag, TrustedCaFileFlag, ClientCertAuthFlag);
-        if (files is { IsSelfSigned: true, ClientCertificateDemanded: true, TrustedAuthorities: "" })
-        {
-            settings.Warn("--client-cert-auth has no effect with --auto-tls and without --trusted-ca-file: clients need no certificate");
-            files = files with { ClientCertificateDemanded = false };
-        }
-
         CheckAuthorities(files, ClientCertAuthFlag, TrustedCaFileFlag);
         return files with
         {
@@ -109,7 +103,7 @@ internal static class TlsReader
         return settings.Get(automatic) && !files.HasCertificate ? SelfSigned(files, dataDirectory, side) : files;
     }
 
-    /// <summary>etcd would trust the system's CAs, and so everybody who has a certificate for a public web site.</summary>
+    /// <summary>etcd would trust the system's CAs, and so everybody who has a certificate for a public web site. With --auto-tls, it lets everybody in.</summary>
     private static void CheckAuthorities(TlsSettings files, ServerFlag demanded, ServerFlag authorities)
     {
         if (files.ClientCertificateDemanded && files.TrustedAuthorities.Length == 0)
