@@ -73,7 +73,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             new StoreCopies(options, restored.Catalog, platform.Replies))
         {
             Meter = Vitals.Background,
-            BeforeAdopt = platform.BeforePromise,
+            BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
         };
 
         _logHandler = new LogLane(_log, sender, logTo, Vitals.Log, new FirstPromise(restored.Raft.HardState, platform.BeforePromise));

@@ -31,6 +31,9 @@ public sealed record NodePlatform
     /// </summary>
     public Action? BeforePromise { get; init; }
 
+    /// <summary>Called before each installed snapshot, after <see cref="BeforePromise"/> and by the same rules.</summary>
+    public Action? BeforeAdopt { get; init; }
+
     /// <summary>The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time.</summary>
     public required Func<Instant> Now { get; init; }
 

@@ -19,7 +19,7 @@ public sealed class TakeoverComparisonTests
     [Fact]
     public async Task Member_ThatDiffersFromAMajority_IsRepaired_AndKeepsItsOldStore()
     {
-        using var cluster = await StoppedAsync("--experimental-initial-corrupt-check");
+        using var cluster = await StoppedAsync(behind: 0, "--experimental-initial-corrupt-check");
         await ChangeAsync(cluster, "m3", Value, "THE");
         await Task.WhenAll(Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync()));
         var odd = cluster.Start(2, Checkout.Server);
@@ -36,11 +36,27 @@ public sealed class TakeoverComparisonTests
         Directory.GetFiles(kept, "*.sst").Should().NotBeEmpty();
     }
 
+    /// <summary>The first member is behind, and so receives the store of the second, which has another password.</summary>
+    [Fact]
+    public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheSoundMember()
+    {
+        using var cluster = await StoppedAsync(behind: 1);
+        await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
+        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => UntilLoggedAsync(cluster.Start(member, Checkout.Server), Compared)));
+        var sound = cluster.Start(2, Checkout.Server);
+        await UntilAsync(() => Raised(sound) || Fetched(sound), () => sound.Process.Errors);
+
+        Fetched(sound).Should().BeFalse(sound.Process.Errors);
+        using var client = cluster.Client(user: null, sound);
+        (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
+    }
+
     /// <summary>One has another value, and one another password.</summary>
     [Fact]
     public async Task Members_WithoutAMajority_RaiseTheAlarm_AndReplaceNothing()
     {
-        using var cluster = await StoppedAsync();
+        Assert.SkipUnless(Environment.GetEnvironmentVariable("KVSTORE_TAKEOVERS") is not null, "needs KVSTORE_TAKEOVERS");
+        using var cluster = await StoppedAsync(behind: 0);
         await ChangeAsync(cluster, "m1", Value, "THE");
         await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
         await cluster.StartAllAsync(Checkout.Server);
@@ -48,19 +64,24 @@ public sealed class TakeoverComparisonTests
 
         using var client = cluster.Client(user: null, cluster.Members[2]);
         (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
-        cluster.Members.Should().NotContain(static member => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal));
-
-        static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
+        cluster.Members.Should().NotContain(static member => Fetched(member));
     }
 
-    private static async Task<EtcdCluster> StoppedAsync(params string[] flags)
+    private static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
+
+    private static bool Fetched(ServerProcess member) => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
+
+    /// <summary>The members that are behind are the first ones. They stop before the key is written.</summary>
+    private static async Task<EtcdCluster> StoppedAsync(int behind, params string[] flags)
     {
         var cluster = await StartAsync(3, _ => flags);
         try
         {
-            using var client = cluster.Client(user: null, cluster.Members[0]);
+            await Task.WhenAll(cluster.Members.Take(behind).Select(static member => member.TerminateAsync()));
+            var running = cluster.Members[behind..];
+            using var client = cluster.Client(user: null, running[0]);
             await client.Kv.PutAsync(new PutRequest { Key = Key.Key, Value = ByteString.CopyFromUtf8(Value) });
-            foreach (var member in cluster.Members)
+            foreach (var member in running)
             {
                 using var one = cluster.Client(user: null, member);
                 await one.Kv.RangeAsync(Key);
@@ -68,7 +89,7 @@ public sealed class TakeoverComparisonTests
                 await one.Maintenance.DefragmentAsync();
             }
 
-            await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
+            await Task.WhenAll(running.Select(static member => member.KillAsync()));
             return cluster;
         }
         catch

@@ -39,6 +39,7 @@ public sealed class TakeoverStartTests
         Fingerprint(data).Should().Equal(files);
 
         await cluster.StartAllAsync(Checkout.Server);
+        await UntilAsync(() => File.Exists(data + "/member/snap/kvstore/compared"), () => cluster.Members[0].Process.Errors);
         (await RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Should().StartWith("removed etcd's files: ");
         EtcdFiles(data).Sum(static file => new FileInfo(file).Length).Should().BeLessThan(200);
         await cluster.Members[0].TerminateAsync();

@@ -46,6 +46,7 @@ public sealed class TakeoverTests
         late.Start();
         cluster.Until(() => late.Get("k30") is not null, "the snapshot");
         late.Disk.Exists(Marker).Should().BeTrue();
+        cluster.Members.Select(member => TakeoverFiles.IsCopy(member.Disk.CopyOfDurable(), Places)).Should().Equal(true, false, false);
     }
 
     [Fact]
@@ -131,6 +132,7 @@ public sealed class TakeoverTests
         for (var (nth, isDone) = (1, false); !isDone; nth++)
         {
             var (cluster, member) = TakenOver();
+            TakeoverFiles.MarkCompared(member.Disk, Places);
             member.Disk.FaultOnce(nth, DiskFault.CrashAfter);
             isDone = Record.Exception(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)) is null;
             member.LosePower(PowerLoss.KeepSome);
@@ -149,6 +151,15 @@ public sealed class TakeoverTests
         var member = Stopped(seed: 6, (8, 6, 2), (8, 6, 2), (8, 6, 2)).Members[0];
         member.Start();
         Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*still the member's data");
+    }
+
+    [Fact]
+    public void Removal_BeforeTheComparison_IsRefused()
+    {
+        var (_, member) = TakenOver();
+        var before = EtcdFiles(member);
+        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*may still be needed*");
+        EtcdFiles(member).Should().Equal(before);
     }
 
     [Fact]
@@ -197,6 +208,8 @@ public sealed class TakeoverTests
     private static (NodePlatform, NodeOptions) AsTheServer(NodePlatform platform, NodeOptions options)
     {
         void Take() => TakeoverFiles.Take(platform.Files, options);
+        var files = platform.Files;
+        platform = platform with { BeforeAdopt = () => TakeoverFiles.MarkCopied(files, options) };
         if (TakeoverFiles.Find(platform.Files, options) == DirectoryOwner.TakenOver)
         {
             Take();

@@ -64,16 +64,19 @@ public sealed class AcceptedAsInEtcdTests : IDisposable
         ReadFile("initial-cluster: default=http://localhost:2380\ndiscovery-srv: cluster.invalid").DiscoveryDomain.Should().NotBeNull();
     }
 
-    [Fact]
-    public void JoiningMember_HasTheUrlsOfTheInitialCluster_UntilItHasALog()
+    /// <summary>The second directory is that of a member that took over from etcd.</summary>
+    [Theory]
+    [InlineData("member/wal")]
+    [InlineData("member/wal/kvstore")]
+    public void JoiningMember_HasTheUrlsOfTheInitialCluster_UntilItHasALog(string log)
     {
         string[] joining = ["--data-dir", _folder.Path, "--name=b", "--initial-cluster-state=existing", "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2"];
         string[] moved = [.. joining, "--initial-advertise-peer-urls=http://127.0.0.1:3"];
         Read(joining).AdvertisePeer.Should().Equal("http://127.0.0.1:2");
         Read(moved).Warnings.Should().ContainSingle().Which.Should().EndWith("using the URLs in --initial-cluster");
 
-        Directory.CreateDirectory(_folder.Combine("member/wal"));
-        File.WriteAllText(_folder.Combine("member/wal/0.wal"), "");
+        Directory.CreateDirectory(_folder.Combine(log));
+        File.WriteAllText(_folder.Combine(log + "/0.wal"), "");
         Read(moved).AdvertisePeer.Should().Equal("http://127.0.0.1:3");
     }
 

@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Node;
 using KvStore.Platform;
 using static KvStore.Server.ServerOptions;
 
@@ -138,8 +139,10 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>A directory that cannot be read is reported when the log is opened.</summary>
-    private static bool HasLog(string walDirectory) =>
-        Directory.Exists(walDirectory) && Directory.EnumerateFiles(walDirectory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
+    private static bool HasLog(string walDirectory) => HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
+
+    private static bool HasSegments(string directory) =>
+        Directory.Exists(directory) && Directory.EnumerateFiles(directory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
 
     private static bool ReadJoins(Settings settings) => settings.Word(InitialClusterStateFlag) switch
     {

@@ -38,6 +38,7 @@ internal static class NodeSetup
             OnClusterFacts = new ClusterLog(logger).OnFacts,
             OnApplied = audit is null ? null : audit.OnApplied,
             BeforePromise = takeover is null ? null : takeover.Take,
+            BeforeAdopt = () => TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };

@@ -18,9 +18,10 @@ namespace KvStore.Server;
 /// </summary>
 /// <remarks>
 /// Each member judges only itself. If a majority has another state, it fetches the store of one of them. If that does not help, or members
-/// differ and no majority agrees, it raises the CORRUPT alarm.
+/// differ and no majority agrees, it raises the CORRUPT alarm. Where members differ, one that has a copy of another's store has no vote:
+/// a damaged leader and its copy would outvote a sound member.
 /// </remarks>
-internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwork network, ILogger logger)
+internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwork network, NodeOptions directories, ILogger logger)
 {
     private const string HashMethod = "state-hash";
     private const string SendMethod = "send-store";
@@ -48,7 +49,8 @@ internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwo
         {
             // The peer has applied the entry, so after this, this member has too.
             await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
-            return (await calls.AskAsync(call: null, new NodeRequest.HashState(StateHash.Parser.ParseFrom(request.Span).Id)).ConfigureAwait(false)).Body;
+            var own = await OwnAsync(StateHash.Parser.ParseFrom(request.Span).Id, CancellationToken.None).ConfigureAwait(false);
+            return own is null ? ReadOnlyMemory<byte>.Empty : new ReadOnlyMemory<byte>(own.ToByteArray());
         });
         network.Handle(SendMethod, (from, _, _) =>
         {
@@ -64,15 +66,21 @@ internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwo
     public async Task<(bool IsSound, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
     {
         if (node.Status.Members.Count == 1)
+        {
+            logger.Info("compared the state after the takeover; there is no other member");
             return (true, null);
+        }
+
         await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping).ConfigureAwait(false);
         for (var (attempt, differences) = (1, 0); ; attempt++)
         {
             var hashes = await GatherAsync(stopping).ConfigureAwait(false);
             var status = node.Status;
             var voters = status.Members.Where(static member => !member.IsLearner).Select(static member => member.Id).ToHashSet();
-            var groups = hashes.GroupBy(static answer => answer.Value, static answer => answer.Key).ToList();
-            var majority = groups.Find(group => group.Count(voters.Contains) > voters.Count / 2);
+            var groups = hashes.GroupBy(static answer => new StateHash(answer.Value) { Copied = false }, static answer => answer.Key).ToList();
+            var copies = hashes.Where(static answer => answer.Value.Copied).Select(static answer => answer.Key).ToList();
+            var witnesses = groups.Count == 1 ? voters : voters.Except(copies).ToHashSet();
+            var majority = groups.Find(group => group.Count(witnesses.Contains) > voters.Count / 2);
             if (majority?.Contains(status.Self) == true)
             {
                 logger.Info("compared the state after the takeover; a majority has the same", ("revision", majority.Key.Revision), ("members", majority.Count()));
@@ -82,7 +90,8 @@ internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwo
             if (groups.Count > 1)
             {
                 logger.Warn("members have different states after the takeover",
-                    ("states", string.Join("; ", groups.Select(static group => $"{string.Join(',', group)}: {group.Key}"))));
+                    ("states", string.Join("; ", groups.Select(static group => $"{string.Join(',', group)}: {group.Key}"))),
+                    ("copies", string.Join(',', copies)));
                 if (majority is not null && !wasRepaired && await FetchAsync(majority.ElementAt(attempt % majority.Count()), stopping).ConfigureAwait(false) is { } repair)
                     return (false, repair);
                 var isFinal = ++differences >= AttemptsMax || (majority is null ? voters.All(hashes.ContainsKey) : wasRepaired);
@@ -116,8 +125,13 @@ internal sealed class TakeoverComparison(KvNode node, NodeCalls calls, PeerNetwo
         return answers.Where(answer => answer.Hash?.Id == own.Id).ToDictionary(static answer => answer.Id, static answer => answer.Hash!);
     }
 
-    private async Task<StateHash?> OwnAsync(ulong id, CancellationToken stopping) =>
-        Read((await calls.AskAsync(call: null, new NodeRequest.HashState(id)).AsTask().WaitAsync(stopping).ConfigureAwait(false)).Body);
+    private async Task<StateHash?> OwnAsync(ulong id, CancellationToken stopping)
+    {
+        var own = Read((await calls.AskAsync(call: null, new NodeRequest.HashState(id)).AsTask().WaitAsync(stopping).ConfigureAwait(false)).Body);
+        // The mark is written before the store is replaced, and read after the hash. So no hash of a copy lacks it.
+        own?.Copied = TakeoverFiles.IsCopy(new OsFileSystem(), directories);
+        return own;
+    }
 
     private static StateHash? Read(ReadOnlyMemory<byte> answer) => answer.IsEmpty ? null : StateHash.Parser.ParseFrom(answer.Span);
 

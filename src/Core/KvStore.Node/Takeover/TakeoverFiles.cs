@@ -8,7 +8,7 @@ namespace KvStore.Node;
 /// <code>
 /// proxy                      the marker; etcd refuses a directory that has this name beside "member"
 /// member/snap/db, *.snap     etcd's
-/// member/snap/kvstore/       the store, and the files "taken" and "compared"
+/// member/snap/kvstore/       the store, and the files "taken", "copied" and "compared"
 /// member/wal/*.wal           etcd's; or in --wal-dir
 /// member/wal/kvstore/        the log, and the file "taken"
 /// </code>
@@ -25,7 +25,10 @@ public static class TakeoverFiles
 
     /// <summary>The directories of the converted log and store.</summary>
     public static NodeOptions Converted(NodeOptions etcd) =>
-        etcd with { WalDirectory = etcd.WalDirectory + Subdirectory, StoreDirectory = etcd.StoreDirectory + Subdirectory };
+        etcd with { WalDirectory = ConvertedLog(etcd.WalDirectory), StoreDirectory = etcd.StoreDirectory + Subdirectory };
+
+    /// <summary>The directory of the converted log.</summary>
+    public static string ConvertedLog(string walDirectory) => walDirectory + Subdirectory;
 
     /// <summary>The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one is due.</summary>
     public static NodeOptions InUse(IFileSystem files, NodeOptions given) =>
@@ -89,8 +92,17 @@ public static class TakeoverFiles
     }
 
     /// <summary>True if the member was converted, and has not yet found that a majority has the same state.</summary>
-    public static bool IsUncompared(IFileSystem files, NodeOptions given) =>
-        InUse(files, given).StoreDirectory != given.StoreDirectory && !files.Exists(ComparedOf(given));
+    public static bool IsUncompared(IFileSystem files, NodeOptions given) => IsConverted(files, given) && !files.Exists(ComparedOf(given));
+
+    /// <summary>True if the member's state comes from another member: it installed a snapshot before its comparison, or joined later.</summary>
+    public static bool IsCopy(IFileSystem files, NodeOptions given) => !IsConverted(files, given) || files.Exists(CopiedOf(given));
+
+    /// <summary>Call this before a snapshot is installed. The mark stays after the comparison, because another member may compare later.</summary>
+    public static void MarkCopied(IFileSystem files, NodeOptions given)
+    {
+        if (IsUncompared(files, given))
+            Ensure(files, CopiedOf(given), Converted(given).StoreDirectory);
+    }
 
     public static void MarkCompared(IFileSystem files, NodeOptions etcd) => Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
 
@@ -99,7 +111,7 @@ public static class TakeoverFiles
 
     /// <summary>Deletes etcd's database, snapshots and log. The member may run meanwhile. After a crash, call it again.</summary>
     /// <returns>The size of the deleted files.</returns>
-    /// <exception cref="StorageException">They are still the member's data, or the directories are not the member's.</exception>
+    /// <exception cref="StorageException">They are still needed, or the directories are not the member's.</exception>
     public static long RemoveEtcdFiles(IFileSystem files, NodeOptions etcd)
     {
         if (Find(files, etcd) is var owner and not DirectoryOwner.TakenOver)
@@ -111,6 +123,13 @@ public static class TakeoverFiles
 
         if (!Wal.WriteAheadLog.Exists(files, Converted(etcd).WalDirectory))
             throw Refuse($"{etcd.WalDirectory} is not this member's log directory; give --wal-dir as the member has it");
+        if (IsUncompared(files, etcd))
+        {
+            throw Refuse(
+                "this member has not yet found that a majority has the same state, so etcd's files may still be needed; "
+                + "wait until it logs \"compared the state after the takeover\"");
+        }
+
         // The process that created the marker may have ended before it was durable.
         files.SyncDirectory(etcd.DataDirectory);
         var bytes = Delete(files, etcd.StoreDirectory, ".snap", ".snap.db", ".snap.broken");
@@ -128,9 +147,13 @@ public static class TakeoverFiles
 
     private static bool HasStore(IFileSystem files, NodeOptions places) => files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
 
+    private static bool IsConverted(IFileSystem files, NodeOptions given) => InUse(files, given).StoreDirectory != given.StoreDirectory;
+
     private static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
 
     private static string ComparedOf(NodeOptions etcd) => Converted(etcd).StoreDirectory + "/compared";
+
+    private static string CopiedOf(NodeOptions etcd) => Converted(etcd).StoreDirectory + "/copied";
 
     private static string TakenIn(string directory) => directory + "/taken";
 
