@@ -36,6 +36,9 @@ public sealed class ThreadPoolGuard : IDisposable
     /// <summary>After this many checks in a row without completed work, the cause is assumed to be long calls, not a busy machine.</summary>
     private const int LongLooks = 10;
 
+    /// <summary>After this many such checks, a process that has used less than a tenth of a processor meanwhile only waits.</summary>
+    private const int QuietLooks = 4;
+
     /// <summary>
     /// After this many checks without a problem, the added threads are removed. Not earlier, because a disk that was slow is often slow
     /// again soon.
@@ -61,6 +64,7 @@ public sealed class ThreadPoolGuard : IDisposable
     private volatile bool _rests;
     private bool _areAllWaiting;
     private long _readsAgain;
+    private (long Timestamp, TimeSpan Used) _stuckSince;
 
     private ThreadPoolGuard()
     {
@@ -116,6 +120,8 @@ public sealed class ThreadPoolGuard : IDisposable
             else if (now.Paused == before.Paused) // nothing completes either while the garbage collector stops all threads
                 stuck++;
             before = now;
+            if (stuck == 1)
+                _stuckSince = (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime);
 
             var lentMax = LentMax(stuck);
             if (lentMax > 0)
@@ -145,10 +151,14 @@ public sealed class ThreadPoolGuard : IDisposable
     private int LentMax(int stuck) => stuck switch
     {
         0 => 0,
+        >= QuietLooks when UsesNoProcessor() => LentToWaitMax,
         _ when AreAllWaiting() => LentToWaitMax,
         >= LongLooks => LentToComputeMax,
         _ => 0,
     };
+
+    /// <summary>On a busy machine, the states of the threads are read rarely, and one that waits for a processor looks as if it computed.</summary>
+    private bool UsesNoProcessor() => Environment.CpuUsage.TotalTime - _stuckSince.Used < Stopwatch.GetElapsedTime(_stuckSince.Timestamp) / 10;
 
     private bool AreAllWaiting()
     {
