@@ -241,8 +241,9 @@ public sealed class NodeRun
         && _active.TrueForAll(m => m.Node!.Status.AppliedIndex == m.Node.Status.CommitIndex)
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
 
-    /// <summary>True if all members follow one leader, and no earlier fault will have an effect any more.</summary>
-    private bool HasSettled() => World.Now > _faultsEnd && Leader is { } leader && _active.TrueForAll(m => m.IsUp && m.Node!.Status.Leader == leader.Id);
+    /// <summary>True if all members follow one leader, the removed ones are switched off, and no earlier fault will have an effect any more.</summary>
+    private bool HasSettled() => World.Now > _faultsEnd && Leader?.Node!.Status is { } leader
+        && _active.TrueForAll(m => m.IsUp && m.Node!.Status.Leader == leader.Self && !leader.RemovedMembers.Contains(m.Id));
 
     private string Where() => string.Join(' ', _active.Select(m =>
         $"{m.Id}:{(m.IsUp ? "up" : "down")} leader {m.Node?.Status.Leader} applied {m.Node?.Status.AppliedIndex}/{m.Node?.Status.CommitIndex} {m.Node?.Status.Quarantine}").Concat(_watchers.Select(static w => w.Where)));
