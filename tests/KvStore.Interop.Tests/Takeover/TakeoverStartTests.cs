@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -108,6 +109,7 @@ public sealed class TakeoverStartTests
         await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "member", "add", "second", $"--peer-urls=http://127.0.0.1:{ports[1]}");
         await etcd.TerminateAsync();
         async Task<HttpStatusCode> ProbeAsync(string path) => (await http.GetAsync(new Uri($"http://127.0.0.1:{ports[0]}{path}"))).StatusCode;
+        var livez = new Uri($"http://{etcd.Endpoint}/livez");
 
         disk.Hang(DiskCall.Sync, "snap/kvstore/");
         using var ours = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort,
@@ -116,12 +118,45 @@ public sealed class TakeoverStartTests
         await disk.UntilHeldAsync();
         (await ProbeAsync("/livez"), await ProbeAsync("/health?serializable=true"), await ProbeAsync("/readyz"))
             .Should().Be((HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable));
+        await UntilAsync(() => Listens(etcd.ClientPort), () => ours.Process.Errors);
+        (await http.GetStringAsync(livez)).Should().Be("ok\n");
+        using var asGrpc = new HttpClient { DefaultRequestVersion = HttpVersion.Version20, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        await asGrpc.Invoking(client => client.GetAsync(livez)).Should().ThrowAsync<HttpRequestException>();
         disk.Release();
 
         await UntilAsync(() => ours.Process.HasExited || ours.Process.Errors.AsSpan().Count("candidate") >= 10, () => ours.Process.Errors);
         (await ProbeAsync("/livez")).Should().Be(HttpStatusCode.OK);
         ours.Process.Errors.Should().NotContain("took over").And.NotContain("opened the client ports");
+        Listens(etcd.ClientPort).Should().BeFalse();
         File.Exists(Path.Combine(data, "proxy")).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Member_ThatIsStoppedWhileItConverts_LeavesEtcdsDirectoryAsItWas()
+    {
+        using var cluster = await StartAsync(1);
+        using var disk = await HangingDisk.CreateAsync();
+        var (etcd, data) = (cluster.Members[0], cluster.PathOf("m1"));
+        await etcd.TerminateAsync();
+        var files = Fingerprint(data);
+
+        disk.Hang(DiskCall.Sync, "wal/kvstore/");
+        using var ours = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort, etcd.Arguments, disk.Environment);
+        ours.Start();
+        await disk.UntilHeldAsync();
+        await UntilAsync(() => Listens(etcd.ClientPort), () => ours.Process.Errors);
+        var call = await ChildProcess.RunAsync(
+            Checkout.Etcdctl, [.. cluster.Access, "--dial-timeout=1s", "--command-timeout=1s", "--endpoints", "https://" + etcd.Endpoint, "put", "k", "v"]);
+        call.Errors.Should().Contain("no application protocol");
+        var stopped = ours.TerminateAsync();
+        await UntilLoggedAsync(ours, "received signal");
+        disk.Release();
+        await stopped;
+
+        ours.Process.ExitCode.Should().Be(0, ours.Process.Errors);
+        Fingerprint(data).Should().Equal(files);
+        Directory.GetDirectories(data, "kvstore", SearchOption.AllDirectories).Should().BeEmpty();
+        await cluster.StartAllAsync(Checkout.Etcd);
     }
 
     [Fact]
@@ -153,4 +188,6 @@ public sealed class TakeoverStartTests
         ours.Start();
         await ours.UntilReadyAsync();
     }
+
+    private static bool Listens(int port) => IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(listener => listener.Port == port);
 }

@@ -48,7 +48,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly DescriptorBudget _descriptors;
     private readonly QuorumLog _quorum;
     private readonly StallLog _stalls;
-    private readonly StartProbes _probes = new();
+    private readonly StartProbes _probes;
     private readonly TaskCompletionSource<StoreRepair> _repair = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Takeover? _takeover;
     private AuditLog? _audit;
@@ -73,6 +73,7 @@ internal sealed class KvServer : IAsyncDisposable
         _ending = ending;
         _sockets = new ListenSockets(options.SharesPorts);
         _descriptors = DescriptorBudget.Of(logger);
+        _probes = new StartProbes(options, _sockets, _descriptors, logger);
         _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         _apiOptions = new ApiOptions
@@ -243,9 +244,9 @@ internal sealed class KvServer : IAsyncDisposable
 
     private async Task ConvertAsync(Takeover takeover, CancellationToken stop)
     {
-        await _probes.StartAsync(_options, _sockets, _descriptors, _logger).ConfigureAwait(false);
+        await _probes.StartAsync().ConfigureAwait(false);
         var stores = new RocksOrderedStoreProvider(NodeSetup.Store(_options.Memory, _descriptors.StoreFiles));
-        await takeover.ConvertAsync(stores, stop).ConfigureAwait(false);
+        await _probes.DuringAsync(takeover.ConvertAsync(stores, stop)).ConfigureAwait(false);
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }
 

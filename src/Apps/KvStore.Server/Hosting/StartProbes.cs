@@ -5,27 +5,55 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Answers probes on --listen-metrics-urls while etcd's data is converted and no node exists: the member is alive, and not ready.</summary>
-internal sealed class StartProbes : IAsyncDisposable
+/// <summary>Answers probes while etcd's data is converted and no node exists: the member is alive, and not ready.</summary>
+internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, DescriptorBudget descriptors, ILogger logger) : IAsyncDisposable
 {
-    private WebApplication? _listener;
+    /// <summary>A shorter conversion fails no liveness probe, and leaves the client port closed.</summary>
+    private static readonly TimeSpan LongConversion = TimeSpan.FromSeconds(2);
 
-    public async Task StartAsync(ServerOptions options, ListenSockets sockets, DescriptorBudget descriptors, ILogger logger)
+    private WebApplication? _metrics;
+
+    /// <summary>Listens on --listen-metrics-urls until this object is disposed.</summary>
+    public async Task StartAsync()
     {
-        if (options.ListenMetrics.Count == 0)
-            return;
-        _listener = await Listeners.StartAsync(
-            sockets, options.ListenMetrics, ClientListeners.MetricsUrls, new GrpcKestrelOptions { ClientPingTimeMin = null },
-            _ => TlsSetup.ForListener(options, options.ClientTls, "metrics", logger), logger, pipeline => pipeline.Run(AnswerAsync),
-            descriptors.Metrics).ConfigureAwait(false);
+        if (options.ListenMetrics.Count > 0)
+            _metrics = await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits for the conversion. If it takes long, probes are answered on the client port too, which stays useless for gRPC.</summary>
+    public async Task DuringAsync(Task conversion)
+    {
+        var (urls, flag) = options.ListenClientHttp.Count > 0
+            ? (options.ListenClientHttp, ClientListeners.HttpUrls)
+            : (options.ListenClient, ClientListeners.ClientUrls);
+        WebApplication? clients = null;
+        try
+        {
+            if (await Task.WhenAny(conversion, Task.Delay(LongConversion)).ConfigureAwait(false) != conversion)
+                clients = await ListenAsync(urls, flag, speaksHttp2: false).ConfigureAwait(false);
+        }
+        finally
+        {
+            // Also if the port could not be opened: the caller must not release etcd's locks while the conversion runs.
+            await conversion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await StopAsync(clients).ConfigureAwait(false);
+        }
+
+        await conversion.ConfigureAwait(false);
     }
 
     /// <summary>Frees the port for the member's own listener.</summary>
-    public async ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync() => await StopAsync(Interlocked.Exchange(ref _metrics, null)).ConfigureAwait(false);
+
+    private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2) => Listeners.StartAsync(
+        sockets, urls, flag, new GrpcKestrelOptions { SpeaksHttp2 = speaksHttp2 },
+        _ => TlsSetup.ForListener(options, options.ClientTls, flag == ClientListeners.MetricsUrls ? "metrics" : "client", logger), logger,
+        pipeline => pipeline.Run(AnswerAsync), descriptors.Metrics);
+
+    private static async Task StopAsync(WebApplication? listener)
     {
-        if (_listener is not { } listener)
+        if (listener is null)
             return;
-        _listener = null;
         using var limit = new CancellationTokenSource(Listeners.StopTime);
         await listener.StopAsync(limit.Token).ConfigureAwait(false);
         await listener.DisposeAsync().ConfigureAwait(false);

@@ -124,5 +124,8 @@ public sealed record GrpcKestrelOptions
     /// <summary>How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>). Zero: not at all.</summary>
     public TimeSpan CloseTime { get; init; }
 
+    /// <summary>False for a port that answers only probes: a gRPC client then fails to connect, and uses another endpoint.</summary>
+    public bool SpeaksHttp2 { get; init; } = true;
+
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

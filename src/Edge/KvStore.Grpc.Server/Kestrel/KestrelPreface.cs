@@ -34,6 +34,12 @@ internal static class KestrelPreface
             return;
         }
 
+        if (isHttp2 && !options.SpeaksHttp2)
+        {
+            connection.Abort(new ConnectionAbortedException("this port does not speak HTTP/2"));
+            return;
+        }
+
         if (isHttp2)
         {
             var negotiated = new Negotiated();

@@ -103,7 +103,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             ServerCertificateContext = material.OwnContext,
             ClientCertificateRequired = asksForCertificate,
             EnabledSslProtocols = tls.Protocols,
-            ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
+            ApplicationProtocols = options.SpeaksHttp2 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11],
             CertificateChainPolicy = HandshakePolicy.Create(),
             // A resumed session would skip the check of the certificate, so it would ignore a later revocation.
             AllowTlsResume = !asksForCertificate,
