@@ -69,6 +69,7 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
 
     [Theory]
     [InlineData("lease/keepalive")]
+    [InlineData("lease/keepalives")]
     [InlineData("lease/timetolive")]
     [InlineData("member/progress")]
     public async Task PeerCall_WaitingForThisMemberAsLeader_IsRefusedWhenItIsReplaced(string method)

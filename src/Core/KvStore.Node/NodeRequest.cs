@@ -27,13 +27,23 @@ public abstract record NodeRequest(NodeLane Lane)
     /// a quorum that this member still leads (L3). Then the Apply lane checks the caller's permissions and answers, when everything
     /// committed earlier is applied (L4).
     /// </summary>
-    public abstract record OfLease(LeaseId Lease, Caller Caller) : NodeRequest(NodeLane.Consensus);
+    public abstract record OfLease() : NodeRequest(NodeLane.Consensus);
 
     /// <summary>Renews a lease. The answer is a LeaseKeepAliveResponse.</summary>
-    public sealed record KeepAlive(LeaseId Lease, Caller Caller = default) : OfLease(Lease, Caller);
+    public sealed record KeepAlive(LeaseId Lease, Caller Caller = default) : OfLease;
+
+    /// <summary>
+    /// Renews leases together. The answer is a LeaseTtls. It never waits for one of the leases: a renewal that would wait or be refused
+    /// gets <see cref="AskAlone"/>.
+    /// </summary>
+    public sealed record KeepAlives(IReadOnlyList<KeepAlive> Renewals) : OfLease
+    {
+        /// <summary>In place of a TTL: send this renewal as a <see cref="KeepAlive"/>.</summary>
+        public const long AskAlone = -1;
+    }
 
     /// <summary>Reads the remaining time of a lease. The answer is a LeaseTimeToLiveResponse.</summary>
-    public sealed record TimeToLive(LeaseId Lease, bool WithKeys, Caller Caller = default) : OfLease(Lease, Caller);
+    public sealed record TimeToLive(LeaseId Lease, bool WithKeys, Caller Caller = default) : OfLease;
 
     /// <summary>Lists the leases that this member has applied. The answer is a LeaseLeasesResponse.</summary>
     public sealed record ListLeases(Caller Caller = default) : NodeRequest(NodeLane.Apply);

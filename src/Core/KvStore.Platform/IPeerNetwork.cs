@@ -55,8 +55,11 @@ public enum PeerFeatures
     /// <summary>A forwarded proposal can be limited to one term.</summary>
     ProposalsInTerm = 2,
 
+    /// <summary>The leader answers several keep-alives in one call.</summary>
+    RenewalGroups = 4,
+
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm,
+    All = Fitness | ProposalsInTerm | RenewalGroups,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

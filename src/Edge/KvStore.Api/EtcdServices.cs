@@ -35,7 +35,7 @@ public sealed class EtcdServices : IDisposable
         var promotion = new PromotionCalls(node, nodeCalls, leader);
         var progress = new ClusterProgress(node, nodeCalls, leader);
         var proposals = new MembershipProposals(nodeCalls, progress);
-        var leases = new LeaderLeases(nodeCalls, leader);
+        var leases = new LeaderLeases(nodeCalls, leader, options);
         var measures = new ServiceMeasures();
         _leaders = new LeaderMonitor(node, options);
         var obstacles = new WriteObstacles(node, options);

@@ -225,6 +225,11 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
             case NodeRequest.KeepAlive { Lease: var lease }:
                 var outcome = _applier.Leases.Renew(lease, Now, out var ttl);
                 return BodyOf(new LeaseKeepAliveResponse { ID = lease.Value, TTL = outcome == RenewOutcome.Renewed ? ttl : 0 });
+            case NodeRequest.KeepAlives { Renewals: var renewals }:
+                return BodyOf(new Protocol.Peers.LeaseTtls
+                {
+                    Ttls = { renewals.Select(renewal => _applier.Leases.Renew(renewal.Lease, Now, out var ttl) == RenewOutcome.Renewed ? ttl : 0) },
+                });
             case NodeRequest.TimeToLive { Lease: var lease }:
                 return BodyOf(_applier.Leases.TryGetExpiry(lease, Now, out var expiry)
                     ? new LeaseTimeToLiveResponse { ID = lease.Value, TTL = (long)expiry.Remaining.TotalSeconds, GrantedTTL = expiry.GrantedTtlSeconds }

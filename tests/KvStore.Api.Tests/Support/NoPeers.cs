@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using StatusCode = KvStore.Grpc.StatusCode;
 
@@ -12,11 +13,19 @@ internal sealed class NoPeers : IPeerCalls
     /// <summary>If set, it answers instead of <see cref="Answer"/>, and may take its time.</summary>
     public Func<MemberId, string, CancellationToken, Task<ReadOnlyMemory<byte>>>? AnswerLater { get; set; }
 
+    /// <summary>If set, it answers instead of the other two.</summary>
+    public Func<MemberId, string, byte[], Task<ReadOnlyMemory<byte>>>? AnswerRequest { get; set; }
+
+    public PeerFeatures Features { get; set; }
+
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
     public ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        AnswerLater is not null ? new(AnswerLater(to, method, cancellationToken))
+        AnswerRequest is not null ? new(AnswerRequest(to, method, request.ToArray()))
+        : AnswerLater is not null ? new(AnswerLater(to, method, cancellationToken))
         : Answer is null ? throw new GrpcException(StatusCode.Unavailable, "no connection") : ValueTask.FromResult(Answer(to, method, request));
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
+
+    public PeerFeatures FeaturesOf(MemberId member) => Features;
 }

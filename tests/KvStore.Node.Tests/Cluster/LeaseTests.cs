@@ -85,6 +85,40 @@ public sealed class LeaseTests
         reply.Error.Should().BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
     }
 
+    /// <summary>L3 for renewals that came together.</summary>
+    [Fact]
+    public void KeepAlives_KeepEachLease_AndFailOnACutOffLeader()
+    {
+        var cluster = TestCluster.Found(3, seed: 3);
+        var leader = cluster.Leader();
+        Grant(cluster, leader, ttl: 5);
+        for (var i = 0; i < 4; i++)
+        {
+            cluster.Run(TimeSpan.FromSeconds(3));
+            TtlsOf(cluster.AwaitOk(leader, leader.Call(AskForGroup))).Should().Equal(0, 5);
+        }
+
+        cluster.Isolate(leader);
+        cluster.Await(leader, leader.Call(AskForGroup)).Error.Should().BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
+    }
+
+    [Fact]
+    public void KeepAlives_WithALeaseThatWaitsForItsRevocation_DoNotWait()
+    {
+        var cluster = TestCluster.Found(3, seed: 6);
+        var leader = cluster.Leader();
+        Grant(cluster, leader, ttl: 60);
+        // They end together and are revoked in several groups, the last one last.
+        var grants = Enumerable.Range(1000, 5000).Select(id => leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = 3 }.ToByteArray())).ToList();
+        cluster.AwaitOk(leader, grants[^1]);
+        cluster.Until(() => leader.Node!.Applied.Leases < 5001, "the first revocations");
+
+        NodeRequest.KeepAlive[] renewals = [.. Enumerable.Range(1000, 5000).Append((int)Lease).Select(static id => new NodeRequest.KeepAlive(new LeaseId(id)))];
+        var ttls = TtlsOf(cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.KeepAlives(renewals)))));
+
+        ttls.Should().Contain(NodeRequest.KeepAlives.AskAlone).And.EndWith(60);
+    }
+
     /// <summary>L4: a lease whose revoke is committed is not renewed, whatever the order of the calls.</summary>
     [Fact]
     public void KeepAlive_AfterARevoke_SaysGone()
@@ -226,6 +260,11 @@ public sealed class LeaseTests
             member.Get("a").Should().Be("1");
         }
     }
+
+    private static bool AskForGroup(IKvNode node, RequestId id) =>
+        node.TryAsk(id, new NodeRequest.KeepAlives([new(new LeaseId(Lease + 1)), new(new LeaseId(Lease))]));
+
+    private static List<long> TtlsOf(Reply reply) => [.. Protocol.Peers.LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls];
 
     private static void Grant(TestCluster cluster, TestMember member, long ttl) =>
         cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease, TTL = ttl }.ToByteArray()));

@@ -61,6 +61,8 @@ internal sealed class ServerPeerCalls(PeerNetwork network) : IPeerCalls
         await network.CallAsync(to, method, request, timeout, cancellationToken).ConfigureAwait(false);
 
     public TimeSpan? ConnectedFor(MemberId member) => network.ConnectedFor(member);
+
+    public PeerFeatures FeaturesOf(MemberId member) => network.FeaturesOf(member);
 }
 
 /// <summary>

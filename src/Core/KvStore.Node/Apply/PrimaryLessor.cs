@@ -1,6 +1,8 @@
+using Google.Protobuf;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
+using KvStore.Protocol.Peers;
 using KvStore.StateMachine;
 
 namespace KvStore.Node;
@@ -129,8 +131,10 @@ internal sealed class PrimaryLessor(
             _replies.Complete(id, Reply.Refused(id, refused));
         else if (request is NodeRequest.TimeToLive timeToLive)
             TimeToLive(id, timeToLive, now);
+        else if (request is NodeRequest.KeepAlives group)
+            KeepAlive(id, group.Renewals, now);
         else
-            KeepAlive(id, request.Lease, now);
+            KeepAlive(id, ((NodeRequest.KeepAlive)request).Lease, now);
     }
 
     /// <summary>
@@ -178,12 +182,11 @@ internal sealed class PrimaryLessor(
     private EtcdError? Refusal(NodeRequest.OfLease request)
     {
         var auth = _applier!.Auth;
-        if (auth.CheckKnown(request.Caller) is { } unknown)
-            return unknown;
         return request switch
         {
-            NodeRequest.KeepAlive => auth.AccessOf(request.Caller).CheckLeaseWrite(request.Lease, Leases),
-            NodeRequest.TimeToLive { WithKeys: true } => auth.AccessOf(request.Caller).CheckLeaseRead(request.Lease, Leases),
+            NodeRequest.KeepAlive(var lease, var caller) => auth.CheckKnown(caller) ?? auth.AccessOf(caller).CheckLeaseWrite(lease, Leases),
+            NodeRequest.TimeToLive(var lease, var withKeys, var caller) =>
+                auth.CheckKnown(caller) ?? (withKeys ? auth.AccessOf(caller).CheckLeaseRead(lease, Leases) : null),
             _ => null,
         };
     }
@@ -226,6 +229,20 @@ internal sealed class PrimaryLessor(
                 _waiting.Add((id, lease));
                 break;
         }
+    }
+
+    private void KeepAlive(RequestId id, IReadOnlyList<NodeRequest.KeepAlive> renewals, Instant now)
+    {
+        meter.Count(renewals.Count);
+        var answer = new LeaseTtls { Ttls = { Capacity = renewals.Count } };
+        foreach (var renewal in renewals)
+        {
+            answer.Ttls.Add(Refusal(renewal) is null && Leases.Renew(renewal.Lease, now, out var ttl) is RenewOutcome.Renewed or RenewOutcome.NotFound
+                ? ttl
+                : NodeRequest.KeepAlives.AskAlone);
+        }
+
+        _replies.Complete(id, new Reply { Request = id, Body = answer.ToByteArray() });
     }
 
     /// <summary>Proposes the checkpoint only once for each lease with waiting callers, and again if the proposal was lost.</summary>

@@ -1,5 +1,6 @@
 using KvStore.Grpc;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
@@ -15,6 +16,10 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
 {
     /// <summary>Pause before the next attempt when no leader answers (etcd's value).</summary>
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>False if there is no leader, or if it runs a release without this feature.</summary>
+    public bool LeaderKnows(PeerFeatures feature) =>
+        node.Status is { HasLeader: true } status && (status.IsLeader || (peers.FeaturesOf(status.Leader) & feature) != 0);
 
     /// <param name="method">The name of the call between members.</param>
     /// <param name="question">The request.</param>

@@ -1,4 +1,5 @@
 using KvStore.Grpc;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
@@ -25,15 +26,18 @@ public sealed class PeerCalls
     }
 
     /// <summary>The names of the calls that this type answers.</summary>
-    public static IReadOnlyList<string> Methods { get; } = 
-        [LeaderLeases.KeepAliveMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method, ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod];
+    public static IReadOnlyList<string> Methods { get; } =
+    [
+        LeaderLeases.KeepAliveMethod, LeaderLeases.KeepAlivesMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method,
+        ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod,
+    ];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
     public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request)
     {
         var reply = method switch
         {
-            LeaderLeases.KeepAliveMethod or LeaderLeases.TimeToLiveMethod =>
+            LeaderLeases.KeepAliveMethod or LeaderLeases.KeepAlivesMethod or LeaderLeases.TimeToLiveMethod =>
                 await _leader.AnswerAsync(() => _leases.AnswerAsync(method, request)).ConfigureAwait(false),
             // A promotion that is under way may succeed under the next leader, so its answer is awaited.
             PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
@@ -62,4 +66,7 @@ public interface IPeerCalls
 
     /// <summary>How long the connection to the member has lasted; null if there is none.</summary>
     TimeSpan? ConnectedFor(MemberId member);
+
+    /// <summary>What the member announced when it last connected.</summary>
+    PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
 }

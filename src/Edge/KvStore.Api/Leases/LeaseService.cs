@@ -20,6 +20,9 @@ internal sealed class LeaseService(
     ResponseHeaders headers,
     ApiOptions options) : LeaseBase
 {
+    /// <summary>How many renewals of one stream are answered together. Enough that the question to the leader is a small part of their cost.</summary>
+    private const int RenewalsAtOnceMax = 128;
+
     private readonly long _ttlSecondsMin = LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval);
 
     /// <summary>Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.</summary>
@@ -79,11 +82,20 @@ internal sealed class LeaseService(
         using var ending = leaders.Link(call, out var leaderLost);
         try
         {
+            var (leases, ttls) = (new List<LeaseId>(), new List<long>());
             while (await requests.MoveNext(ending.Token).ConfigureAwait(false))
             {
-                if (!TryReadLease(requests.Current.Bytes.Span, out var lease))
+                var isMalformed = !TryReadLease(requests.Current.Bytes.Span, out var lease);
+                if (!isMalformed)
+                    leases.Add(lease);
+                if (!isMalformed && leases.Count < RenewalsAtOnceMax && call.HasNextRequest)
+                    continue;
+                if (leases.Count > 0)
+                    await RenewAsync(call, leases, ttls, responses, ending.Token).ConfigureAwait(false);
+                if (isMalformed)
                     throw EtcdErrors.MalformedRequest.ToException();
-                await call.WriteFrameAsync(responses, await RenewAsync(call, lease, ending.Token).ConfigureAwait(false)).ConfigureAwait(false);
+                leases.Clear();
+                ttls.Clear();
             }
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)
@@ -92,16 +104,38 @@ internal sealed class LeaseService(
         }
     }
 
-    private async ValueTask<EncodedAnswer> RenewAsync(GrpcCall call, LeaseId lease, CancellationToken cancellationToken)
+    /// <summary>Renews the leases that came together, and answers in their order.</summary>
+    private async ValueTask RenewAsync(
+        GrpcCall call, List<LeaseId> leases, List<long> ttls, IServerStreamWriter<EncodedAnswer> responses, CancellationToken cancellationToken)
     {
-        // Read before the renewal: the lease still protects everything that the client reads at this revision.
-        var header = new byte[ResponseHeaders.BytesMax];
-        var headerBytes = headers.WriteCurrent(header);
-        // Checked for each message, because a token may expire while its stream is open.
+        var header = CurrentHeader();
+        // Checked each time, because a token may expire while its stream is open.
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = (await leader.KeepAliveAsync(lease, identity.Caller, cancellationToken).ConfigureAwait(false)).OrThrow();
-        return new EncodedAnswer { Head = header.AsMemory(0, headerBytes), Body = reply.Body };
+        await leader.KeepAliveTogetherAsync(leases, identity.Caller, ttls, cancellationToken).ConfigureAwait(false);
+        for (var i = 0; i < leases.Count; i++)
+        {
+            // After a renewal that had to wait, the later ones are repeated, too. Their TTLs would no longer be true.
+            var body = i < ttls.Count
+                ? Renewed(leases[i], ttls[i])
+                : (await leader.KeepAliveAsync(leases[i], identity.Caller, cancellationToken).ConfigureAwait(false)).OrThrow().Body;
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Head = header, Body = body }).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Read before the renewal: the lease still protects everything that the client reads at this revision.</summary>
+    private ReadOnlyMemory<byte> CurrentHeader()
+    {
+        var header = new byte[ResponseHeaders.BytesMax];
+        return header.AsMemory(0, headers.WriteCurrent(header));
+    }
+
+    private static ReadOnlyMemory<byte> Renewed(LeaseId lease, long ttlSeconds)
+    {
+        var body = new ByteWriter(2 * (1 + Wire.VarintBytesMax));
+        body.WriteInt64Field(LeaseKeepAliveResponse.IDFieldNumber, lease.Value);
+        body.WriteInt64Field(LeaseKeepAliveResponse.TTLFieldNumber, ttlSeconds);
+        return body.WrittenMemory;
     }
 
     /// <summary>Reads a LeaseKeepAliveRequest without creating a message object, because there is one per renewal.</summary>

@@ -55,6 +55,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/> returns.</summary>
     public ReadOnlySpan<byte> Request => _request is null ? default : _request.Message.Span;
 
+    /// <summary>True if the next message of a stream has arrived, so that reading it neither waits nor fails.</summary>
+    public bool HasNextRequest => _request is { HasNext: true };
+
     /// <summary>The bytes of all answers so far, with their prefixes.</summary>
     public long AnswerBytes => _response?.Bytes ?? 0;
 

@@ -28,6 +28,17 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     /// <summary>The message that was read last, without its prefix; empty once its memory is given back.</summary>
     public ReadOnlyMemory<byte> Message { get; private set; }
 
+    /// <summary>Whether another whole message is here, which is neither compressed nor too large.</summary>
+    public bool HasNext
+    {
+        get
+        {
+            var head = new SequenceReader<byte>(_holdsBuffer ? _rest : default);
+            return head.TryRead(out var flag) && flag == 0 && head.TryReadBigEndian(out int length)
+                && (uint)length <= Math.Min(head.Remaining, call.Middleware.Options.ReceiveBytesMax);
+        }
+    }
+
     // Not asynchronous itself, because most requests arrive together with their headers.
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
@@ -86,7 +97,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return End();
     }
 
-    private void Hold(in ReadResult read) => (_rest, _holdsBuffer, _ended) = (read.Buffer, true, read.IsCompleted);
+    // The bare end of the requests has no memory to give back. Go's client resets a stream right after its end, and giving back would throw.
+    private void Hold(in ReadResult read) =>
+        (_rest, _holdsBuffer, _ended) = (read.Buffer, !read.IsCompleted || !read.Buffer.IsEmpty, read.IsCompleted);
 
     private ReadResult Whole(in ReadOnlySequence<byte> message) => new(message, isCanceled: false, isCompleted: _isSingle);
 
