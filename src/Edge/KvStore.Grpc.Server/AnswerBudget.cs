@@ -255,6 +255,21 @@ internal static class AnswerTurns
     /// </summary>
     public const int Bytes = 32 * 1024;
 
+    /// <summary>A turn costs several thread switches and a system call. Turns of this size take 2 ms on a network of 1 Gbit/s.</summary>
+    private const int BytesMax = 256 * 1024;
+
+    /// <summary>A turn is at most this part of its answer, so that the copies on their way add little to the memory of the answer.</summary>
+    private const int TurnsMin = 8;
+
+    /// <summary>A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their progress is seen.</summary>
+    private static readonly TimeSpan QuickTurn = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>The size of the next turn, after one of <paramref name="bytes"/> took so long.</summary>
+    public static int Next(int bytes, TimeSpan took, int answerBytes) =>
+        took > QuickTurn || bytes > answerBytes / TurnsMin ? Bytes
+        : 2 * bytes <= Math.Min(BytesMax, answerBytes / TurnsMin) ? 2 * bytes
+        : bytes;
+
     /// <param name="reader">The connection's writer.</param>
     /// <param name="body">The whole body.</param>
     /// <param name="held">The counted memory of a large answer; null for a small one.</param>

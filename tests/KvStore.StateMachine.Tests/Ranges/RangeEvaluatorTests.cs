@@ -88,6 +88,28 @@ public sealed class RangeEvaluatorTests : IDisposable
         RangeEvaluator.Evaluate(view, range, new ByteWriter(), 20).Should().Be(EtcdErrors.ResponseTooLarge);
     }
 
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(70, 0)]
+    [InlineData(70, 60)]
+    public void List_GetsABufferOfItsSize(long limit, long minModRevision)
+    {
+        for (var i = 0; i < 100; i++)
+            _machine.Put($"list/{i}", new string('v', 1000 + (10 * i)));
+        var request = All();
+        (request.Limit, request.MinModRevision) = (limit, minModRevision);
+        RangeFields.TryRead(request.ToByteArray(), out var range).Should().BeTrue();
+        using var view = _machine.Keys.OpenView();
+        var body = new ByteWriter();
+
+        RangeEvaluator.Evaluate(view, range, body, int.MaxValue).Should().BeNull();
+
+        (body.Capacity - body.WrittenCount).Should().BeLessThan(64);
+        var tooSmall = new ByteWriter();
+        RangeEvaluator.Evaluate(view, range, tooSmall, body.WrittenCount - 100).Should().Be(EtcdErrors.ResponseTooLarge);
+        tooSmall.Capacity.Should().BeLessThan(1000);
+    }
+
     private static RangeRequest All() => new() { Key = Machine.Bytes("\0"), RangeEnd = Machine.Bytes("\0") };
 
     private RangeResponse Done(RangeRequest request)

@@ -19,11 +19,8 @@ public static class RangeEvaluator
     private const int MoreField = 3;
     private const int CountField = 4;
 
-    /// <summary>After this many pairs, their size is used to estimate the total size of the response. Smaller responses fit in the existing buffer.</summary>
-    private const int PairsBeforeReserve = 128;
-
-    /// <summary>The maximum number of bytes reserved in advance, because the first pairs may be much larger than later ones. Above it, the buffer doubles.</summary>
-    private const int ReserveBytesMax = 32 << 20;
+    /// <summary>The maximum size of a pair's tag and length, or of the fields after the pairs.</summary>
+    private const int FieldBytesMax = 16;
 
     /// <summary>Appends the body of a <c>RangeResponse</c>. After an error, ignore everything that was appended.</summary>
     /// <param name="reader">The state to read; a view for a request outside of a transaction.</param>
@@ -113,7 +110,6 @@ public static class RangeEvaluator
         var start = body.WrittenCount;
         var left = range.Limit > 0 ? range.Limit : long.MaxValue;
         var filtered = range.HasRevisionFilters;
-        var written = 0;
         var cursor = reader.Seek(range.Key, range.End, at);
         while (cursor.MoveNext())
         {
@@ -128,24 +124,38 @@ public static class RangeEvaluator
 
             if (body.WrittenCount - start > bytesMax - version.StoredBytes)
                 return EtcdErrors.ResponseTooLarge;
+            if (!range.KeysOnly && body.Capacity - body.WrittenCount < version.StoredBytes + FieldBytesMax)
+            {
+                // The limit above does not count the tag and length of the last pair.
+                var room = (long)bytesMax - (body.WrittenCount - start) + FieldBytesMax;
+                var rest = BytesFrom(cursor, range, left, room);
+                if (rest > room)
+                    return EtcdErrors.ResponseTooLarge;
+                body.Reserve(rest + (2 * FieldBytesMax));
+            }
+
             WritePair(reader, range, cursor.Key, version, body);
-            if (++written == PairsBeforeReserve)
-                Reserve(reader, range, at, body, body.WrittenCount - start, bytesMax);
         }
 
         return null;
     }
 
-    /// <summary>Reserves a little more than the expected size of the response, based on the pairs so far.</summary>
-    private static void Reserve(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int written, int bytesMax)
+    /// <summary>
+    /// The size of the cursor's pair and of up to <paramref name="further"/> more. The index knows it, so the buffer grows once, and each
+    /// value is copied once. The count ends early above <paramref name="bytesMax"/>.
+    /// </summary>
+    private static long BytesFrom(KeyCursor cursor, in RangeFields range, long further, long bytesMax)
     {
-        // Counting at a past revision is expensive, and the effect of filters is unknown.
-        if (at != Revision.Zero || range.HasRevisionFilters)
-            return;
-        var pairs = reader.Count(range.Key, range.End, at);
-        if (range.Limit > 0)
-            pairs = Math.Min(pairs, range.Limit);
-        var rest = (pairs - PairsBeforeReserve) * (written / PairsBeforeReserve + 1);
-        body.Reserve(Math.Min(rest + (rest / 16), Math.Min(bytesMax - written, ReserveBytesMax)));
+        long bytes = 0;
+        do
+        {
+            var version = cursor.Version;
+            if (!Passes(range, version))
+                continue;
+            bytes += 1 + Wire.VarintSize((ulong)version.StoredBytes) + version.StoredBytes;
+            further--;
+        }
+        while (further >= 0 && bytes <= bytesMax && cursor.MoveNext());
+        return bytes;
     }
 }

@@ -30,6 +30,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     private long _flushed;
     private long _messages;
     private int _counted;
+    private int _turnBytes = AnswerTurns.Bytes;
     private FramedAnswer? _framed;
 
     public PipeWriter Writer => this;
@@ -234,17 +235,33 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     {
         while (!piece.IsEmpty)
         {
-            var turn = piece[..Math.Min(piece.Length, AnswerTurns.Bytes - unflushed)];
-            _connection.Writer.Write(turn.Span);
+            var turn = piece[..Math.Min(piece.Length, _turnBytes - unflushed)];
+            Offer(turn.Span);
             piece = piece[turn.Length..];
             unflushed += turn.Length;
-            if (unflushed < AnswerTurns.Bytes)
+            if (unflushed < _turnBytes)
                 continue;
+            var time = call.Middleware.Options.Time;
+            var offered = time.GetTimestamp();
             await FlushTurnAsync().ConfigureAwait(false);
+            _turnBytes = AnswerTurns.Next(_turnBytes, time.GetElapsedTime(offered), _last?.Body.Length ?? 0);
             unflushed = 0;
         }
 
         return unflushed;
+    }
+
+    /// <summary>A whole turn goes into one pooled array. Each of the pipe's own blocks of 4 KiB would take its locks.</summary>
+    private void Offer(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length < AnswerTurns.Bytes)
+        {
+            _connection.Writer.Write(bytes);
+            return;
+        }
+
+        bytes.CopyTo(_connection.Writer.GetSpan(bytes.Length));
+        _connection.Writer.Advance(bytes.Length);
     }
 
     private async ValueTask<FlushResult> FlushTurnAsync()

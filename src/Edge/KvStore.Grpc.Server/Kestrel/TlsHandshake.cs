@@ -32,7 +32,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     {
         var clear = connection.Transport;
         var attempt = new Attempt();
-        await using var ssl = new SslStream(new TransportStream(clear), leaveInnerStreamOpen: false);
+        var records = new GatheredRecords(clear.Output);
+        await using var ssl = new SslStream(new TransportStream(new Duplex(clear.Input, records)), leaveInnerStreamOpen: false);
         if (await AuthenticateAsync(ssl, attempt, connection).ConfigureAwait(false) is { } reason)
         {
             tls.OnRejected?.Invoke(connection.RemoteEndPoint, reason);
@@ -46,7 +47,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         connection.Features.Set<ITlsConnectionFeature>(session);
         connection.Features.Set<ITlsApplicationProtocolFeature>(session);
         var input = PipeReader.Create(ssl, new StreamPipeReaderOptions(bufferSize: 16 * 1024, minimumReadSize: 4 * 1024, leaveOpen: true, useZeroByteReads: true));
-        var output = PipeWriter.Create(ssl, new StreamPipeWriterOptions(leaveOpen: true));
+        // Each buffer becomes at least one record, so buffers are as large as a record may be. They are held only until the next flush.
+        var output = PipeWriter.Create(ssl, new StreamPipeWriterOptions(minimumBufferSize: 16 * 1024, leaveOpen: true));
+        records.Gathers = true;
         try
         {
             var inside = new Duplex(input, output);

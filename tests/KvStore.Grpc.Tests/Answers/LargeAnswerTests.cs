@@ -1,0 +1,47 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using KvStore.Grpc.Server;
+
+namespace KvStore.Grpc.Tests;
+
+/// <summary>The pieces in which a large answer is sent.</summary>
+public sealed class LargeAnswerTests
+{
+    private const int KiB = 1024;
+
+    [Theory]
+    [InlineData(32, 1, 2048, 64)]
+    [InlineData(128, 1, 100_000, 256)]
+    [InlineData(256, 1, 100_000, 256)]
+    [InlineData(64, 1, 1000, 64)]
+    [InlineData(32, 1, 100, 32)]
+    [InlineData(256, 1, 100, 32)]
+    [InlineData(256, 500, 100_000, 32)]
+    public void Turns_GrowOnlyForQuickClientsOfLargeAnswers(int turnKiB, int tookMs, int answerKiB, int nextKiB) =>
+        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), answerKiB * KiB).Should().Be(nextKiB * KiB);
+
+    [Fact]
+    public async Task TlsRecords_AreSentTogether_AtTheFlush()
+    {
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
+        var records = new GatheredRecords(pipe.Writer) { Gathers = true };
+        var random = new Random(1);
+        foreach (var lengths in (int[][])[[30, 16_406, 16_406, 16_406, 16_406, 16_406, 9], [5], [4096, 4097]])
+        {
+            List<byte> written = [];
+            foreach (var length in lengths)
+            {
+                var record = new byte[length];
+                random.NextBytes(record);
+                written.AddRange(record);
+                await records.WriteAsync(record);
+            }
+
+            pipe.Reader.TryRead(out _).Should().BeFalse();
+            await records.FlushAsync();
+            var read = await pipe.Reader.ReadAsync();
+            read.Buffer.ToArray().Should().Equal(written);
+            pipe.Reader.AdvanceTo(read.Buffer.End);
+        }
+    }
+}
