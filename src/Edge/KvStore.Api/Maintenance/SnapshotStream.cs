@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 
@@ -25,7 +26,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         {
             (await calls.AskAsync(call, new NodeRequest.CopyStore(copy)).ConfigureAwait(false)).OrThrow();
             // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot would look complete.
-            var image = SnapshotImage.Of(copy.Store!, () => !call.CancellationToken.IsCancellationRequested) ?? throw new OperationCanceledException();
+            var image = await LayOutAsync(copy.Store!, call.CancellationToken).ConfigureAwait(false) ?? throw new OperationCanceledException();
             options.Audit?.OnRead(call, Revision.Zero);
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
@@ -41,6 +42,10 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
                 await Task.Delay(options.LaneRetryInterval, options.Time, CancellationToken.None).ConfigureAwait(false);
         }
     }
+
+    /// <summary>Reads the whole store, on a thread of its own. The pool has only one thread for each core, and other calls need them.</summary>
+    private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) => Task.Factory.StartNew(
+        () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private static async ValueTask SendAsync(GrpcCall call, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
     {
