@@ -31,6 +31,7 @@ usage() {
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
+                                `bench tails` measures the slowest calls for ten minutes; `bench release --earlier PATH` compares with an earlier kvstore;
                                 `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
                                 `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
@@ -223,6 +224,7 @@ bench() {
   fetch_peers
   fresh_server "$project"
   wait "$fetching" || exit 1
+  case "${1:-compare}" in compare | --*) need_kubernetes ;; esac
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_H2LOAD_DIR="$CACHE/h2load"
   exec "$BENCHMARKS" --server "$CACHE/publish/kvstore" "$@"
 }

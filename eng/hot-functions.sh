@@ -15,14 +15,22 @@ readonly LIST WORK
 members=()
 trap 'kill "${members[@]}" 2>/dev/null || true; wait; rm -rf "$WORK"' EXIT
 
-kvctl() { "$PROGRAMS/kvctl" --endpoints "127.0.0.1:$PORT" "$@" >/dev/null; }
+kvctl() { "$PROGRAMS/kvctl" --endpoints "${endpoints#,}" "${client_tls[@]}" "$@" >/dev/null; }
 
+# One member runs without TLS, three with mutual TLS.
 start() {
-  local count=$1 cluster="" i
-  for ((i = 0; i < count; i++)); do cluster+=",m$i=http://127.0.0.1:$((PORT + 3 + i))"; done
+  local count=$1 cluster="" scheme=http tls=() i
+  endpoints="" client_tls=()
+  if [ "$count" -gt 1 ]; then
+    scheme=https
+    client_tls=(--cacert "$WORK/ca.crt" --cert "$WORK/all.crt" --key "$WORK/all.key")
+    for i in "" peer-; do tls+=("--${i}trusted-ca-file=$WORK/ca.crt" "--${i}cert-file=$WORK/all.crt" "--${i}key-file=$WORK/all.key"); done
+  fi
+  for ((i = 0; i < count; i++)); do cluster+=",m$i=$scheme://127.0.0.1:$((PORT + 3 + i))"; done
   for ((i = 0; i < count; i++)); do
-    local client=http://127.0.0.1:$((PORT + i)) peer=http://127.0.0.1:$((PORT + 3 + i))
-    "$PROGRAMS/kvstore" --name "m$i" --data-dir "$WORK/$count-$i" --initial-cluster "${cluster#,}" --log-level error \
+    local client=$scheme://127.0.0.1:$((PORT + i)) peer=$scheme://127.0.0.1:$((PORT + 3 + i))
+    endpoints+=",$client"
+    "$PROGRAMS/kvstore" --name "m$i" --data-dir "$WORK/$count-$i" --initial-cluster "${cluster#,}" --log-level error "${tls[@]}" \
       --listen-client-urls "$client" --advertise-client-urls "$client" --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" &
     members+=("$!")
   done
@@ -49,6 +57,8 @@ if ss --listening --tcp --no-header "sport >= :$PORT and sport <= :$((PORT + 5))
   exit 1
 fi
 
+"$(dirname "$0")/../deploy/certs/make-certs.sh" "$WORK" ca >/dev/null
+"$(dirname "$0")/../deploy/certs/make-certs.sh" "$WORK" member all localhost,127.0.0.1 >/dev/null
 for count in 1 3; do
   start "$count"
   sample >>"$WORK/functions"

@@ -24,7 +24,6 @@ internal sealed class Comparison(BenchmarkOptions options)
             {
                 ClusterLifetime.Run => FreshAsync(group, rows),
                 ClusterLifetime.Row => RowByRowAsync(group, rows),
-                ClusterLifetime.Group => KeptAsync(group, rows),
                 _ => RoundByRoundAsync(group),
             }).ConfigureAwait(false);
             await WriteAsync().ConfigureAwait(false);
@@ -44,7 +43,7 @@ internal sealed class Comparison(BenchmarkOptions options)
             await CompareAsync(group, row, async side =>
             {
                 using var cluster = await StartAsync(group, side).ConfigureAwait(false);
-                return await row.RunAsync(RunOf(group, cluster, options.WarmUp)).ConfigureAwait(false);
+                return await row.RunAsync(RunOf(cluster, options.WarmUp)).ConfigureAwait(false);
             }).ConfigureAwait(false);
         }
     }
@@ -52,29 +51,26 @@ internal sealed class Comparison(BenchmarkOptions options)
     private async Task RowByRowAsync(RowGroup group, IEnumerable<Row> rows)
     {
         foreach (var row in rows)
-            await TryAsync($"{group.Title}: {row.Name}", () => KeptAsync(group, [row])).ConfigureAwait(false);
+            await TryAsync($"{group.Title}: {row.Name}", () => KeptAsync(group, row)).ConfigureAwait(false);
     }
 
-    private async Task KeptAsync(RowGroup group, IEnumerable<Row> rows)
+    private async Task KeptAsync(RowGroup group, Row row)
     {
         using var etcd = await StartAsync(group, Side.Etcd).ConfigureAwait(false);
         using var ours = await StartAsync(group, Side.Ours).ConfigureAwait(false);
-        foreach (var row in rows)
+        HashSet<MeasuredCluster> warm = [];
+        await CompareAsync(group, row, side =>
         {
-            HashSet<MeasuredCluster> warm = [];
-            await CompareAsync(group, row, side =>
-            {
-                var cluster = side == Side.Etcd ? etcd : ours;
-                return row.RunAsync(RunOf(group, cluster, warm.Add(cluster) ? options.FirstWarmUp : options.AgainWarmUp));
-            }).ConfigureAwait(false);
-        }
+            var cluster = side == Side.Etcd ? etcd : ours;
+            return row.RunAsync(RunOf(cluster, warm.Add(cluster) ? options.FirstWarmUp : options.AgainWarmUp));
+        }).ConfigureAwait(false);
     }
 
     /// <summary>All rows, since each builds on the one before. A side that fails has no figures from there on in that round.</summary>
     private async Task RoundByRoundAsync(RowGroup group)
     {
         var measured = group.Rows.ToDictionary(row => row, _ => (Etcd: new List<Measurement>(), Ours: new List<Measurement>()));
-        for (var round = 0; IsInTime(Math.Min(group.RoundsMax, options.Rounds), round); round++)
+        for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
                 await TryAsync(group.Title, () => OnceAsync(group, side, (row, measurement) => (side == Side.Etcd ? measured[row].Etcd : measured[row].Ours).Add(measurement))).ConfigureAwait(false);
@@ -89,14 +85,14 @@ internal sealed class Comparison(BenchmarkOptions options)
         using var cluster = await StartAsync(group, side).ConfigureAwait(false);
         foreach (var row in group.Rows)
         {
-            if (!await TryAsync($"{group.Title}: {row.Name}", async () => add(row, await row.RunAsync(RunOf(group, cluster, options.WarmUp)).ConfigureAwait(false))).ConfigureAwait(false))
+            if (!await TryAsync($"{group.Title}: {row.Name}", async () => add(row, await row.RunAsync(RunOf(cluster, options.WarmUp)).ConfigureAwait(false))).ConfigureAwait(false))
                 break;
         }
     }
 
     private async Task<MeasuredCluster> StartAsync(RowGroup group, Side side)
     {
-        var cluster = await MeasuredCluster.StartAsync(side == Side.Etcd ? options.EtcdPath : options.ServerPath, group.Members, group.MemoryBytes).ConfigureAwait(false);
+        var cluster = await MeasuredCluster.StartAsync(side == Side.Etcd ? options.EtcdPath : options.ServerPath, group.Members, group.MemoryBytes, usesTls: group.UsesTls).ConfigureAwait(false);
         try
         {
             await group.PrepareAsync(cluster).ConfigureAwait(false);
@@ -112,7 +108,7 @@ internal sealed class Comparison(BenchmarkOptions options)
     private Task<bool> CompareAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure) =>
         TryAsync($"{group.Title}: {row.Name}", async () => await ShowAsync(await RoundsAsync(group, row, measure).ConfigureAwait(false)).ConfigureAwait(false));
 
-    /// <summary>Records a failure to start or measure, and returns false. The run continues, because repeating it takes half an hour.</summary>
+    /// <summary>Records a failure to start or measure, and returns false. The run continues, because repeating it takes long.</summary>
     private async Task<bool> TryAsync(string what, Func<Task> measure)
     {
         try
@@ -127,10 +123,6 @@ internal sealed class Comparison(BenchmarkOptions options)
         }
     }
 
-    /// <summary>The least rounds always; the others until there are enough, or time runs out.</summary>
-    private bool IsInTime(int max, int round) =>
-        round < max && (round < options.RoundsLeast || options.IsLarge || Stopwatch.GetElapsedTime(_started) < options.RoundsLimit);
-
     private async Task ShowAsync(ComparedRow compared)
     {
         _results.Add(compared);
@@ -144,8 +136,7 @@ internal sealed class Comparison(BenchmarkOptions options)
     private async Task<ComparedRow> RoundsAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure)
     {
         List<Measurement> etcd = [], ours = [];
-        var max = Math.Min(group.RoundsMax, row.Targets.Count > 0 ? options.Rounds : options.RoundsWithoutTarget);
-        for (var round = 0; IsInTime(max, round); round++)
+        for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
                 (side == Side.Etcd ? etcd : ours).Add(await measure(side).ConfigureAwait(false));
@@ -157,14 +148,12 @@ internal sealed class Comparison(BenchmarkOptions options)
     /// <summary>The order changes every round, so that neither side always has the warmer machine.</summary>
     private static Side[] Turns(int round) => round % 2 == 0 ? [Side.Etcd, Side.Ours] : [Side.Ours, Side.Etcd];
 
-    private static string Line(ComparedRow compared) => string.Create(CultureInfo.InvariantCulture,
-        $"{compared.Row.Name}: etcd {compared.Etcd(run => run.Figure):n1}, kvstore {compared.Ours(run => run.Figure):n1} {MarkdownReport.Name(compared.Row.Unit)}, ratio {compared.Value(Aspect.Ratio):f2}; cpu {compared.Etcd(run => run.CpuMicros):f1} / {compared.Ours(run => run.CpuMicros):f1} us; p99 {compared.Etcd(run => run.P99Micros):n0} / {compared.Ours(run => run.P99Micros):n0} us");
+    private string Line(ComparedRow compared) => string.Create(CultureInfo.InvariantCulture,
+        $"{compared.Row.Name}: {options.OtherName} {compared.Etcd(run => run.Figure):n1}, kvstore {compared.Ours(run => run.Figure):n1} {MarkdownReport.Name(compared.Row.Unit)}, ratio {compared.Value(Aspect.Ratio):f2}; cpu {compared.Etcd(run => run.CpuMicros):f1} / {compared.Ours(run => run.CpuMicros):f1} us; p99 {compared.Etcd(run => run.P99Micros):n0} / {compared.Ours(run => run.P99Micros):n0} us; own {compared.Etcd(run => run.OwnMegabytes):n0} / {compared.Ours(run => run.OwnMegabytes):n0} MB");
 
     private bool IsWanted(RowGroup group, Row row) =>
         $"{group.Title}: {row.Name}".Contains(options.Only, StringComparison.Ordinal) &&
         (!row.Name.Contains("h2load", StringComparison.Ordinal) || H2Load.Program() is not null);
 
-    private RowRun RunOf(RowGroup group, MeasuredCluster cluster, TimeSpan warmUp) => new(cluster, options with { WarmUp = warmUp }, name =>
-        _results.FirstOrDefault(result => result.Group == group && result.Row.Name == name)?.Etcd(run => run.Figure)
-            ?? throw new InvalidOperationException($"this row needs the row '{name}' to be measured before it"));
+    private RowRun RunOf(MeasuredCluster cluster, TimeSpan warmUp) => new(cluster, options with { WarmUp = warmUp });
 }

@@ -24,4 +24,4 @@ catch (Exception wrong) when (wrong is ArgumentException or InvalidOperationExce
 }
 
 static Task<int> CompareAsync(BenchmarkOptions options) =>
-    new Comparison(options).RunAsync(options.IsLarge ? [LargeStoreRows.OnDisk(options)] : AllRows.Groups(options));
+    options.Page == Page.Tails ? new TailsRun(options).RunAsync() : new Comparison(options).RunAsync(AllRows.Groups(options));

@@ -37,6 +37,9 @@ public sealed record LoadPlan
     /// <summary>Called when measuring begins (true) and ends (false), on the thread of the run.</summary>
     public Action<bool>? OnMeasuring { get; init; }
 
+    /// <summary>Called after each answered call, with the timestamp at which its latency starts. Any thread.</summary>
+    public Action<long>? OnAnswered { get; init; }
+
     /// <summary>The clock for starting and measuring calls.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

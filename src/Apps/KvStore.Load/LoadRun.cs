@@ -94,6 +94,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
                 intended = await WhenAsync(number, call, ending).ConfigureAwait(false);
                 var bytes = await caller.CallAsync(calls).ConfigureAwait(false);
                 Tally.Succeeded(intended.Value, bytes);
+                plan.OnAnswered?.Invoke(intended.Value);
             }
             catch (GrpcException failed) when (!calls.IsCancellationRequested)
             {

@@ -11,14 +11,13 @@ internal static class ClusterLoad
     /// <param name="run">The cluster and the times.</param>
     /// <param name="workload">Made when the plan is known.</param>
     /// <param name="clients">Callers.</param>
-    /// <param name="connections">That they share.</param>
+    /// <param name="connections">That they share. They go to the members in turn, the first to the leader.</param>
     /// <param name="rate">Calls a second, or null for a closed loop.</param>
-    /// <param name="members">Over how many members the connections are spread, from the first.</param>
     /// <param name="ending">Ends the load before its time.</param>
     public static async Task<(LoadResult Result, double CpuMicros)> RunAsync(
-        RowRun run, Func<LoadPlan, IWorkload> workload, int clients, int connections, double? rate = null, int members = 1, CancellationToken ending = default)
+        RowRun run, Func<LoadPlan, IWorkload> workload, int clients, int connections, double? rate = null, CancellationToken ending = default)
     {
-        using var channels = new Channels(run.Cluster, connections, members);
+        using var channels = new Channels(run.Cluster, connections, run.Cluster.Urls.Count);
         var cpu = new CpuMeter(run.Cluster);
         var plan = Plan(run, channels, clients, rate) with { OnMeasuring = cpu.Note };
         var result = await new LoadRun(workload(plan), plan).RunAsync(ending).ConfigureAwait(false);
@@ -27,9 +26,9 @@ internal static class ClusterLoad
 
     /// <summary>The rate of a load.</summary>
     public static async Task<Measurement> RateAsync(
-        RowRun run, Func<LoadPlan, IWorkload> workload, int clients, int connections, double? rate = null, int members = 1)
+        RowRun run, Func<LoadPlan, IWorkload> workload, int clients, int connections, double? rate = null)
     {
-        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate, members).ConfigureAwait(false);
+        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate).ConfigureAwait(false);
         return Of(result, result.PerSecond, cpu, run);
     }
 
@@ -52,16 +51,15 @@ internal static class ClusterLoad
         return Of(result, result.BytesReceived / result.Seconds / 1e6, cpu.MicrosFor(result.Done), run) with { GrowthMegabytes = growth.Megabytes() };
     }
 
-    public static Measurement Of(LoadResult result, double figure, double? cpuMicros, RowRun run) => new()
+    public static Measurement Of(LoadResult result, double figure, double? cpuMicros, RowRun run) => new Measurement
     {
         Figure = figure,
         MedianMicros = result.Latency.Micros(50),
         P99Micros = result.Latency.Micros(99),
         P999Micros = result.Latency.Micros(99.9),
         CpuMicros = cpuMicros,
-        PeakMegabytes = run.Cluster.PeakMemoryMegabytes(),
         Failures = result.Failures.Values.Sum(),
-    };
+    }.WithPeaksOf(run.Cluster);
 
     public static LoadPlan Plan(RowRun run, Channels channels, int clients, double? rate) => new()
     {
@@ -75,8 +73,8 @@ internal static class ClusterLoad
     /// <summary>Watchers of everything that the writers write; the figures of the events.</summary>
     public static async Task<(WatchResult Result, double CpuMicros)> WatchAsync(RowRun run, KeySpace keys, int watchers, int streams, int writers, double? rate)
     {
-        using var watching = new Channels(run.Cluster, connections: 10, members: 1);
-        using var writing = new Channels(run.Cluster, connections: 1, members: 1);
+        using var watching = new Channels(run.Cluster, connections: 10, run.Cluster.Urls.Count);
+        using var writing = new Channels(run.Cluster, Math.Min(writers, run.Cluster.Urls.Count), run.Cluster.Urls.Count);
         var cpu = new CpuMeter(run.Cluster);
         var plan = new WatchPlan { Channels = watching.All, Watchers = watchers, Streams = streams, Prefix = keys.Prefix };
         var watch = new WatchRun(plan, Plan(run, writing, writers, rate) with { OnMeasuring = cpu.Note }, keys, Options);

@@ -9,9 +9,9 @@ internal sealed class GrowthMeter
     public GrowthMeter(MeasuredCluster cluster)
     {
         _cluster = cluster;
-        _before = cluster.MemoryMegabytes();
-        cluster.ForgetPeaks();
+        _before = cluster.Memory.Resident;
+        cluster.Memory.Forget();
     }
 
-    public double Megabytes() => Math.Max(0, _cluster.PeakMemoryMegabytes() - _before);
+    public double Megabytes() => Math.Max(0, _cluster.Memory.ResidentPeak - _before);
 }

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Benchmarks;
 
 /// <summary>nghttp2's load generator with a framed request body: so cheap that the server, not the client, is measured.</summary>
+/// <remarks>Its calls have a deadline, as those of most programs do.</remarks>
 internal static partial class H2Load
 {
     private static readonly (int Connections, int Streams) Many = (20, 25);
@@ -57,9 +58,8 @@ internal static partial class H2Load
         {
             Figure = done / (double)Seconds(run.Options.Duration),
             CpuMicros = cpu.MicrosFor(done),
-            PeakMegabytes = run.Cluster.PeakMemoryMegabytes(),
             Failures = Number(Failed(), output) + await run.Cluster.RefusalsAsync().ConfigureAwait(false) - refused,
-        };
+        }.WithPeaksOf(run.Cluster);
     }
 
     /// <summary>A request in its gRPC frame: no compression, length, message.</summary>
@@ -78,7 +78,7 @@ internal static partial class H2Load
         [
             "-D", Seconds(duration).ToString(CultureInfo.InvariantCulture),
             "-c", load.Connections.ToString(CultureInfo.InvariantCulture), "-m", load.Streams.ToString(CultureInfo.InvariantCulture),
-            "-t", "1", "-d", bodyFile, "-H", "content-type: application/grpc", "-H", "te: trailers",
+            "-t", "1", "-d", bodyFile, "-H", "content-type: application/grpc", "-H", "te: trailers", "-H", "grpc-timeout: 30S",
             .. timesFile is null ? Array.Empty<string>() : [$"--log-file={timesFile}"],
             url,
         ], environment: environment).ConfigureAwait(false);

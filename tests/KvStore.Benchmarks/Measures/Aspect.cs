@@ -12,8 +12,8 @@ internal enum Aspect
     /// <summary>Our 99th percentile by etcd's.</summary>
     P99Ratio,
 
-    /// <summary>Our 99.9th percentile by etcd's.</summary>
-    P999Ratio,
+    /// <summary>Our largest resident set by etcd's.</summary>
+    PeakRatio,
 
     /// <summary>Our figure alone.</summary>
     Figure,

@@ -9,15 +9,13 @@ internal sealed record Bottleneck(string What, string Heading)
     public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2", "Puts by one client");
     public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing", "Ranges of one key");
     public static readonly Bottleneck SharedCores = new("two cores for three members and the clients", "Puts to three members");
-    public static readonly Bottleneck Delivery = new("ten thousand messages on two cores", "One event to 10,000 watchers");
-    public static readonly Bottleneck SlowFew = new("the slowest forty of 4,000 puts", "Stuck watchers");
+    public static readonly Bottleneck SlowFew = new("the slowest twenty of 2,000 puts", "Stuck watchers");
     public static readonly Bottleneck HeldEvents = new("what each watcher is owed, and the collector's rhythm", "Stuck watchers");
-    public static readonly Bottleneck Echo = new("a stream of Kestrel's that only echoes", "Keep-alives");
-    public static readonly Bottleneck Copies = new("copying a gigabyte on two cores", "A gigabyte as a stream");
+    public static readonly Bottleneck Renewals = new("HTTP/2 and TLS", "Keep-alives");
+    public static readonly Bottleneck Lists = new("TLS, HTTP/2 and the kernel", "Lists");
     public static readonly Bottleneck Buffers = new("what the first large answer leaves behind", "Memory of large answers");
     public static readonly Bottleneck Loading = new("reading the table and building the index", "Start with a million keys");
     public static readonly Bottleneck Merging = new("merging on two cores", "Puts beside a compaction");
-    public static readonly Bottleneck ColdReads = new("the disk's slow reads", "Reads of a store larger than its memory");
 
     /// <summary>A link in Markdown, whose anchor is made as GitHub makes those of headings.</summary>
     public string Link => $"[{What}](#{string.Concat(Heading.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-')).Replace(' ', '-')})";

@@ -23,9 +23,9 @@ internal sealed record Target(Aspect Aspect, double Bound, bool IsLeast, Bottlen
         Aspect.Ratio => "ratio ",
         Aspect.CpuRatio => "CPU ",
         Aspect.P99Ratio => "p99 ",
-        Aspect.P999Ratio => "p99.9 ",
+        Aspect.PeakRatio => "resident ",
         Aspect.Growth => "memory growth in MB ",
-        Aspect.Peak => "peak in MB ",
+        Aspect.Peak => "resident in MB ",
         _ => "",
     };
 }

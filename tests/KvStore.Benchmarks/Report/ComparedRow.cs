@@ -17,7 +17,7 @@ internal sealed record ComparedRow(RowGroup Group, Row Row, IReadOnlyList<Measur
         Aspect.Ratio => Ratio(run => run.Figure),
         Aspect.CpuRatio => Ratio(run => run.CpuMicros),
         Aspect.P99Ratio => Ratio(run => run.P99Micros),
-        Aspect.P999Ratio => Ratio(run => run.P999Micros),
+        Aspect.PeakRatio => Ratio(run => run.PeakMegabytes),
         // Servers live through the rounds, and what they once took and keep is no growth in the next.
         Aspect.Growth => OurRuns.Max(run => run.GrowthMegabytes) ?? 0,
         Aspect.Peak => Ours(run => run.PeakMegabytes),
@@ -39,6 +39,15 @@ internal sealed record ComparedRow(RowGroup Group, Row Row, IReadOnlyList<Measur
     public double TimesBetterTarget => Row.Targets.FirstOrDefault(target => target.Aspect == Aspect.Ratio) is { } target
         ? target.IsLeast ? target.Bound : 1 / target.Bound
         : 0;
+
+    /// <summary>Beside an earlier release: whether the difference is larger than the spreads of both sides together.</summary>
+    public string Verdict => (100 * (TimesBetter - 1), SpreadPercent(EtcdRuns) + SpreadPercent(OurRuns)) switch
+    {
+        _ when TimesBetter == 0 => "no figure",
+        var (gain, noise) when gain > noise => "better",
+        var (gain, noise) when -gain > noise => "**worse**",
+        _ => "within the spread",
+    };
 
     /// <summary>Calls that failed, or what else a row counts as a failure, in all rounds.</summary>
     public static long Failures(IReadOnlyList<Measurement> runs) => runs.Sum(run => run.Failures);

@@ -18,27 +18,42 @@ internal static class MarkdownReport
 
     public static async Task WriteAsync(BenchmarkOptions options, IReadOnlyList<ComparedRow> rows, IReadOnlyList<string> failed, TimeSpan took)
     {
-        var version = await ChildProcess.RunAsync(options.EtcdPath, ["--version"]).ConfigureAwait(false);
         var text = new StringBuilder();
-        text.AppendLine(options.IsLarge ? "# Benchmarks of a large store" : "# Benchmarks").AppendLine();
+        text.AppendLine(options.Page switch
+        {
+            Page.Large => "# Benchmarks of a large store",
+            Page.Release => "# Benchmarks beside an earlier release",
+            _ => "# Benchmarks",
+        }).AppendLine();
         Explain(text, options);
-        text.AppendLine(CultureInfo.InvariantCulture, $"- etcd: {version.Output.Split('\n')[0]}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- {options.OtherName}: {await VersionAsync(options.EtcdPath).ConfigureAwait(false)}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- KvStore: {await VersionAsync(options.ServerPath).ConfigureAwait(false)}");
         foreach (var line in Machine.Lines())
             text.AppendLine(CultureInfo.InvariantCulture, $"- {line}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- time of the whole run: {took.TotalMinutes:0.#} minutes");
         var targets = rows.SelectMany(row => row.Row.Targets.Select(target => row.Meets(target))).ToList();
-        text.AppendLine(CultureInfo.InvariantCulture, $"- targets met: {targets.Count(met => met)} of {targets.Count}");
+        if (targets.Count > 0)
+            text.AppendLine(CultureInfo.InvariantCulture, $"- targets met: {targets.Count(met => met)} of {targets.Count}");
         foreach (var failure in failed)
             text.AppendLine(CultureInfo.InvariantCulture, $"- could not be measured: {failure}");
         text.AppendLine();
         foreach (var group in rows.GroupBy(row => row.Group.Title))
             await GroupAsync(text, options, group.Key, [.. group]).ConfigureAwait(false);
 
-        if (!options.IsLarge)
-            text.AppendLine(CultureInfo.InvariantCulture, $"A store of fifty gigabytes with two of memory: `./build.sh bench large` writes {LargePage()}.").AppendLine();
+        await SaveAsync(options, text).ConfigureAwait(false);
+    }
 
-        text.Append(await NotesAsync(options.IsLarge ? "docs/BENCHMARKS-LARGE.md" : "docs/BENCHMARKS.md").ConfigureAwait(false));
-        await File.WriteAllTextAsync(options.OutputPath, text.ToString()).ConfigureAwait(false);
+    /// <summary>Writes a page. The part of the committed page that is written by hand stays.</summary>
+    public static async Task SaveAsync(BenchmarkOptions options, StringBuilder text)
+    {
+        text.Append(await NotesAsync(options.PagePath).ConfigureAwait(false));
+        await File.WriteAllTextAsync(options.OutputPath, text.ToString().TrimEnd() + "\n").ConfigureAwait(false);
+    }
+
+    private static async Task<string> VersionAsync(string program)
+    {
+        var lines = (await ChildProcess.RunAsync(program, ["--version"]).ConfigureAwait(false)).Output.Split('\n');
+        return lines.FirstOrDefault(static line => line.StartsWith("KvStore", StringComparison.Ordinal)) ?? lines[0];
     }
 
     /// <summary>The end of the committed page, which explains the rows.</summary>
@@ -50,33 +65,29 @@ internal static class MarkdownReport
         return text.IndexOf(Mark, StringComparison.Ordinal) is >= 0 and var start ? text[start..] : "";
     }
 
-    // A link once there is something behind it.
-    private static string LargePage() =>
-        File.Exists(Path.Combine(Checkout.Root, "docs/BENCHMARKS-LARGE.md")) ? "[BENCHMARKS-LARGE.md](BENCHMARKS-LARGE.md)" : "`docs/BENCHMARKS-LARGE.md`";
-
     private static void Explain(StringBuilder text, BenchmarkOptions options)
     {
-        text.AppendLine(CultureInfo.InvariantCulture, $"`./build.sh bench {options.Command}` wrote this page. Clients and servers share the machine, without TLS. Both servers sync every write to disk.").AppendLine();
-        text.AppendLine("- Where a cell has two values, the first is etcd's and the second KvStore's. Values are medians of the rounds.");
+        text.AppendLine(CultureInfo.InvariantCulture, $"`./build.sh bench {options.Command}` wrote this page. Clients and servers share the machine. Both servers sync every write to disk.").AppendLine();
+        text.AppendLine(CultureInfo.InvariantCulture, $"- Where a cell has two values, the first belongs to the column \"{options.OtherName}\" and the second to KvStore. Values are medians of the rounds.");
         text.AppendLine("- The spread is half the distance between the lowest and the highest round, in percent of the median.");
-        text.AppendLine("- CPU is the processor time of all members for one operation. The peak is the largest memory of any member.");
-        text.AppendLine(CultureInfo.InvariantCulture, $"- The two servers take turns of {options.Duration.TotalSeconds:0.#} s, after {options.WarmUp.TotalSeconds:0.#} s of the same load ({options.FirstWarmUp.TotalSeconds:0.#} s and then {options.AgainWarmUp.TotalSeconds:0.#} s if the same servers run for several rounds).");
-        text.AppendLine(options.IsLarge
-            ? "- The same servers run for all rows of a table."
-            : "- Unless a row says otherwise, the servers hold 10,000 keys of 256 B.");
-        text.AppendLine("- `kvctl bench` makes most loads. h2load, where a row names it, needs little processor time itself, so these rows show the servers best.").AppendLine();
+        text.AppendLine("- CPU is the processor time of all members for one operation.");
+        text.AppendLine("- Memory is the peak of the largest member. Own memory (`RssAnon`) is what the system cannot take back. Resident memory (`VmHWM`) also counts the pages of the program and of mapped files, such as etcd's database.");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- The two servers take turns of {options.Duration.TotalSeconds:0.#} s, after {options.WarmUp.TotalSeconds:0.#} s of the same load ({options.FirstWarmUp.TotalSeconds:0.#} s and then {options.AgainWarmUp.TotalSeconds:0.#} s if the same servers run for several rounds). The faster one gets more writes, and nothing is compacted.");
+        text.AppendLine("- The load generator of `kvctl bench` makes the loads, unless a row names another client.").AppendLine();
         text.AppendLine("Measured on:").AppendLine();
     }
 
     private static async Task GroupAsync(StringBuilder text, BenchmarkOptions options, string title, IReadOnlyList<ComparedRow> rows)
     {
+        var isRelease = options.Page == Page.Release;
         text.AppendLine(CultureInfo.InvariantCulture, $"## {title}").AppendLine();
-        if (rows.Any(row => row.TimesBetter > 0))
+        text.AppendLine(rows[0].Group.Method).AppendLine();
+        if (!isRelease && rows.Any(row => row.TimesBetter > 0))
             text.AppendLine(CultureInfo.InvariantCulture, $"![{title}: times better than etcd]({await ChartAsync(options, title, rows).ConfigureAwait(false)})").AppendLine();
-        text.AppendLine("| Work | unit | rounds | etcd | KvStore | ratio | spread % | median µs | p99 µs | p99.9 µs | CPU µs per op | peak MB | target |");
-        text.AppendLine("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|");
+        text.AppendLine(CultureInfo.InvariantCulture, $"| Work | unit | rounds | {options.OtherName} | KvStore | ratio | spread % | median µs | p99 µs | p99.9 µs | CPU µs per op | own MB | resident MB | {(isRelease ? "result" : "target")} |");
+        text.AppendLine("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|");
         foreach (var row in rows)
-            text.AppendLine(Line(row));
+            text.AppendLine(Line(row, isRelease ? [row.Verdict] : [.. row.Row.Targets.Select(target => Judged(row, target)), .. Bottlenecks(row)]));
         text.AppendLine();
     }
 
@@ -90,11 +101,11 @@ internal static class MarkdownReport
         return name;
     }
 
-    private static string Line(ComparedRow row)
+    private static string Line(ComparedRow row, IEnumerable<string> results)
     {
         var note = row.Row.Note.Length > 0 ? $" ({row.Row.Note})" : "";
         return string.Create(CultureInfo.InvariantCulture,
-            $"| {row.Row.Name}{note} | {Name(row.Row.Unit)} | {Math.Max(row.EtcdRuns.Count, row.OurRuns.Count)} | {Side(row.EtcdRuns, row.Etcd, run => run.Figure)} | {Side(row.OurRuns, row.Ours, run => run.Figure)} | **{Times(row.Value(Aspect.Ratio))}** | {Spread(row.EtcdRuns)} / {Spread(row.OurRuns)} | {Both(row, run => run.MedianMicros)} | {Both(row, run => run.P99Micros)} | {Both(row, run => run.P999Micros)} | {Both(row, run => run.CpuMicros)} | {Both(row, run => run.PeakMegabytes)} | {string.Join("; ", [.. row.Row.Targets.Select(target => Judged(row, target)), .. Bottlenecks(row), .. Failures(row)])} |");
+            $"| {row.Row.Name}{note} | {Name(row.Row.Unit)} | {Math.Max(row.EtcdRuns.Count, row.OurRuns.Count)} | {Side(row.EtcdRuns, row.Etcd, run => run.Figure)} | {Side(row.OurRuns, row.Ours, run => run.Figure)} | **{Times(row.Value(Aspect.Ratio))}** | {Spread(row.EtcdRuns)} / {Spread(row.OurRuns)} | {Both(row, run => run.MedianMicros)} | {Both(row, run => run.P99Micros)} | {Both(row, run => run.P999Micros)} | {Both(row, run => run.CpuMicros)} | {Both(row, run => run.OwnMegabytes)} | {Both(row, run => run.PeakMegabytes)} | {string.Join("; ", results.Concat(Failures(row)))} |");
     }
 
     private static string Judged(ComparedRow row, Target target)

@@ -1,19 +1,12 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>Everything that is compared within 40 minutes, in the order of the report.</summary>
+/// <summary>The groups of each page, in the order of the report.</summary>
 internal static class AllRows
 {
-    public static IReadOnlyList<RowGroup> Groups(BenchmarkOptions options) =>
-    [
-        new RowGroup("One member", Members: 1, ClusterLifetime.Row, [.. CallRows.OneMember()]) { PrepareAsync = CallRows.FillAsync },
-        new RowGroup("Three members", Members: 3, ClusterLifetime.Row, [.. CallRows.ThreeMembers()]) { PrepareAsync = CallRows.FillAsync },
-        new RowGroup("Watchers", Members: 1, ClusterLifetime.Run, [.. WatchRows.All()]) { PrepareAsync = CallRows.FillAsync },
-        new RowGroup("Leases", Members: 1, ClusterLifetime.Row, [.. LeaseRows.OneMember()]) { PrepareAsync = CallRows.FillAsync },
-        LeaseRows.ThreeMembers(),
-        LargeRows.Written(),
-        LargeRows.Read(),
-        WideRows.All(),
-        LargeStoreRows.OnDiskInSmall(),
-        LargeStoreRows.ManyKeys(options),
-    ];
+    public static IReadOnlyList<RowGroup> Groups(BenchmarkOptions options) => options.Page switch
+    {
+        Page.Large => [LargeStoreRows.OnDisk(options)],
+        Page.Release => [CallRows.FullLoad(), CallRows.FullLoadOfThree(), LargeRows.LargeStore()],
+        _ => [ProductionRows.All(), KubernetesRows.All(), CallRows.OneMember(), WatchRows.All(), LeaseRows.ThreeMembers(), LargeRows.All()],
+    };
 }

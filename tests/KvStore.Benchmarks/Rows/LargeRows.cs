@@ -9,31 +9,30 @@ internal static class LargeRows
 {
     private const int KeyCount = 1_000_000;
 
-    /// <summary>Changes between the past revision that is read and the head: as long as a client takes to page through.</summary>
-    private const int ChangesSince = 10_000;
+    private const string Method = "One member without TLS. In each round, a new server does all rows in order.";
+
+    /// <summary>The client's page size, equal to kube-apiserver's largest page.</summary>
+    private const int PageKeys = 10_000;
 
     /// <summary>Enough for the 99th percentile of what a load without a burden takes.</summary>
-    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(3);
 
     /// <summary>Beside a compaction and a defragmentation, which end it: etcd takes 35 s for them.</summary>
     private static readonly TimeSpan BurdenedTimeMax = TimeSpan.FromMinutes(1);
 
     private static readonly KeySpace Keys = new() { Prefix = "large/", Count = KeyCount };
 
-    /// <summary>The head of a fresh store, which is 1, after a transaction for each batch.</summary>
-    private static readonly long LoadedRevision = 1 + new BatchPutWorkload(Keys, ClusterLoad.Options).Calls;
-
     /// <summary>In the order of a store's life.</summary>
-    public static RowGroup Written() => new("A million keys", Members: 1, ClusterLifetime.Round,
+    public static RowGroup All() => new("A million keys", Members: 1, ClusterLifetime.Round,
     [
-        new Row("loading 1,000,000 keys of 256 B, 100 in a transaction", Unit.Milliseconds, async run => new Measurement
+        Loading with { Targets = [Target.AtMost(Aspect.PeakRatio, 0.6)] },
+        Start("start until it answers") with { Targets = [Target.AtMost(Aspect.Ratio, 0.3, Bottleneck.Loading), Target.AtMost(Aspect.PeakRatio, 0.6)] },
+        Pages with { Targets = [Target.AtMost(Aspect.Figure, 5)] },
+        new Row("all of them as a stream", Unit.MegabytesPerSecond, StreamAsync)
         {
-            Figure = (await run.Cluster.FillInBatchesAsync(Keys).ConfigureAwait(false)).TotalMilliseconds,
-            PeakMegabytes = run.Cluster.PeakMemoryMegabytes(),
-        }),
-        Memory("memory after that"),
-        Start("start until it answers") with { Targets = StartTargets },
-        Memory("memory after a restart"),
+            Targets = [Target.AtLeast(Aspect.Ratio, 5, Bottleneck.Lists), Target.AtMost(Aspect.Growth, 64, Bottleneck.Buffers)],
+            Note = "RangeStream; etcd 3.5 has none, so it sends pages of 10,000 keys, as for kube-apiserver",
+        },
         new Row("put while 1,000,000 revisions are compacted and the store is defragmented: 99th percentile against idle", Unit.Times, CompactAsync)
         {
             Targets = [Target.AtMost(Aspect.Figure, 1.2, Bottleneck.Merging)],
@@ -41,43 +40,40 @@ internal static class LargeRows
         },
     ])
     {
-        RoundsMax = 2,
+        RoundsMax = 1,
+        Method = Method,
     };
 
-    public static RowGroup Read() => new("Lists of a million keys", Members: 1, ClusterLifetime.Group,
+    /// <summary>For the comparison with an earlier release.</summary>
+    public static RowGroup LargeStore() => new("A large store", Members: 1, ClusterLifetime.Round,
     [
-        Median("count of 1,000,000 keys", List(Keys, countOnly: true), msMax: 1),
-        Median("a page of 500 of them, at the head", List(Keys, limit: 500), msMax: 5),
-        Median("a page of 500 of them, 10,000 revisions ago", List(Keys, limit: 500, revision: LoadedRevision), msMax: 5),
+        Loading,
+        Start("start until it answers"),
+        Many("range of one key at random, 200 clients", new RangeWorkload(Keys, ClusterLoad.Options, isSerializable: false)),
+        Pages,
+        Many("put of one key at random, 200 clients", new PutWorkload(Keys, ClusterLoad.Options)),
     ])
     {
-        PrepareAsync = async cluster =>
-        {
-            await cluster.FillInBatchesAsync(Keys).ConfigureAwait(false);
-            await cluster.FillAsync(Keys with { Count = ChangesSince }).ConfigureAwait(false);
-        },
+        Method = Method,
     };
 
-    private static Row Median(string name, RangeRequest request, double msMax) => new(name, Unit.Milliseconds,
-        run => ClusterLoad.LatencyAsync(run, _ => new ListWorkload("list", request, ClusterLoad.Options), 50, clients: 1, connections: 1))
-    {
-        Targets = [Target.AtMost(Aspect.Figure, msMax)],
-    };
+    private static Row Loading => new("loading 1,000,000 keys of 256 B, 100 in a transaction", Unit.Milliseconds, async run =>
+        new Measurement { Figure = (await run.Cluster.FillInBatchesAsync(Keys).ConfigureAwait(false)).TotalMilliseconds }.WithPeaksOf(run.Cluster));
 
-    /// <summary>Of a small part of the time that etcd takes.</summary>
-    internal static IReadOnlyList<Target> StartTargets => [Target.AtMost(Aspect.Ratio, 0.3, Bottleneck.Loading)];
+    private static Row Pages => new("a page of 500 keys, with the count of all", Unit.Milliseconds, run =>
+        ClusterLoad.LatencyAsync(run, _ => new ListWorkload("list", List(Keys, limit: 500), ClusterLoad.Options), 50, clients: 1, connections: 1));
+
+    private static Row Many(string name, IWorkload load) =>
+        new(name, Unit.PerSecond, run => ClusterLoad.RateAsync(run, _ => load, clients: 200, connections: 20));
+
+    private static Task<Measurement> StreamAsync(RowRun run) => ClusterLoad.VolumeAsync(
+        run, run.Cluster.IsEtcd ? new PagedWorkload(Keys, PageKeys, ClusterLoad.Options) : new RangeStreamWorkload(List(Keys), ClusterLoad.Options), calls: 1);
 
     /// <summary>Ends the servers in order and starts them on what they hold.</summary>
     internal static Row Start(string name, bool isCold = false) => new(name, Unit.Milliseconds, async run => new Measurement
     {
         Figure = (await run.Cluster.RestartAsync(isCold).ConfigureAwait(false)).TotalMilliseconds,
-        PeakMegabytes = run.Cluster.PeakMemoryMegabytes(),
-    });
-
-    private static Row Memory(string name) => new(name, Unit.Megabytes, run => Task.FromResult(new Measurement { Figure = run.Cluster.MemoryMegabytes() }))
-    {
-        Targets = [Target.AtMost(Aspect.Ratio, 0.6)],
-    };
+    }.WithPeaksOf(run.Cluster));
 
     private static async Task<Measurement> CompactAsync(RowRun run)
     {
@@ -115,12 +111,10 @@ internal static class LargeRows
 
     private static PutWorkload Puts(LoadPlan plan) => new(Keys, ClusterLoad.Options);
 
-    internal static RangeRequest List(KeySpace keys, bool countOnly = false, long limit = 0, long revision = 0) => new()
+    private static RangeRequest List(KeySpace keys, long limit = 0) => new()
     {
         Key = ByteString.CopyFromUtf8(keys.Prefix),
         RangeEnd = keys.End,
-        CountOnly = countOnly,
         Limit = limit,
-        Revision = revision,
     };
 }

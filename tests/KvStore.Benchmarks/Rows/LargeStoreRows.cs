@@ -3,13 +3,10 @@ using KvStore.Load;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Stores that take long to write: many keys to start on, and much more on disk than in memory.</summary>
+/// <summary>A store that takes long to write, with much more on disk than in memory.</summary>
 internal static class LargeStoreRows
 {
     private static readonly DiskSize Wanted = new(Gigabytes: 50, EtcdGigabytes: 2, MemoryBytes: 2L << 30, Rest: TimeSpan.FromMinutes(2));
-
-    /// <summary>As much data as loads within a minute, with the minimum memory that our server accepts.</summary>
-    private static readonly DiskSize Small = new(Gigabytes: 4, EtcdGigabytes: 1, MemoryBytes: 1L << 30, Rest: TimeSpan.FromSeconds(30));
 
     /// <summary>As large as the objects of a control plane become.</summary>
     private const int DiskValueBytes = 10 * 1024;
@@ -25,34 +22,22 @@ internal static class LargeStoreRows
 
     private const int Readers = 50;
 
-    /// <summary>Many keys to start on.</summary>
-    public static RowGroup ManyKeys(BenchmarkOptions options) => new(string.Create(CultureInfo.InvariantCulture, $"{options.ManyKeys:n0} keys of 256 B"), Members: 1, ClusterLifetime.Group,
-    [
-        LargeRows.Start("start until it answers") with { Targets = LargeRows.StartTargets },
-    ])
-    {
-        RoundsMax = 2,
-        PrepareAsync = cluster => cluster.FillInBatchesAsync(new KeySpace { Prefix = "many/", Count = options.ManyKeys }),
-    };
-
     /// <summary>Much more on disk than in memory.</summary>
     public static RowGroup OnDisk(BenchmarkOptions options)
     {
         var gigabytes = options.DiskGigabytes ?? Math.Min(Wanted.Gigabytes, Math.Max(1, Math.Floor((FreeBytes() - DiskReservedBytes) / DiskPerValue / 1e9)));
         var why = options.DiskGigabytes is null ? string.Create(CultureInfo.InvariantCulture, $", since {FreeBytes() / 1e9:f0} GB of disk are free") : "";
-        return OnDisk(Wanted with { Gigabytes = gigabytes, EtcdGigabytes = Math.Min(Wanted.EtcdGigabytes, gigabytes) }, gigabytes < Wanted.Gigabytes ? why : null, rounds: 1);
+        return OnDisk(Wanted with { Gigabytes = gigabytes, EtcdGigabytes = Math.Min(Wanted.EtcdGigabytes, gigabytes) }, gigabytes < Wanted.Gigabytes ? why : null);
     }
 
-    /// <summary>The same in small.</summary>
-    public static RowGroup OnDiskInSmall() => OnDisk(Small, ", which `./build.sh bench large` measures", rounds: 2);
-
-    private static RowGroup OnDisk(DiskSize size, string? whySmaller, int rounds)
+    private static RowGroup OnDisk(DiskSize size, string? whySmaller)
     {
         var scaled = whySmaller is null ? "" : string.Create(CultureInfo.InvariantCulture, $"; scaled down from {Wanted.Gigabytes} GB{whySmaller}");
         return new RowGroup(string.Create(CultureInfo.InvariantCulture, $"{size.Gigabytes:0.##} GB on disk with {size.MemoryBytes / (double)(1L << 30):0.##} GB of memory"),
             Members: 1, ClusterLifetime.Round, [.. RowsOnDisk(size, scaled)])
         {
-            RoundsMax = rounds,
+            RoundsMax = 1,
+            Method = "One member without TLS. The same server does all rows.",
             MemoryBytes = size.MemoryBytes,
             PrepareAsync = _ => FreeBytes() >= (size.Gigabytes * DiskPerValue * 1e9) + DiskReservedBytes
                 ? Task.CompletedTask
@@ -71,7 +56,7 @@ internal static class LargeStoreRows
             new Row("loading values of 10 KB", Unit.MegabytesPerSecond, async run =>
             {
                 var took = await run.Cluster.FillInBatchesAsync(KeysOf(run)).ConfigureAwait(false);
-                return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds, PeakMegabytes = run.Cluster.PeakMemoryMegabytes() };
+                return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(run.Cluster);
             })
             {
                 Targets = [allowed],
@@ -85,7 +70,7 @@ internal static class LargeStoreRows
                 return await ClusterLoad.LatencyAsync(run, _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false), 99, Readers, connections: 10, Reads).ConfigureAwait(false);
             })
             {
-                Targets = [Target.AtMost(Aspect.Figure, 10, Bottleneck.ColdReads), allowed],
+                Targets = [Target.AtMost(Aspect.Figure, 10), allowed],
                 Note = $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; the system's cache of files is not limited",
             },
         ];

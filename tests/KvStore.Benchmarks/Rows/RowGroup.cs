@@ -10,6 +10,12 @@ internal sealed record RowGroup(string Title, int Members, ClusterLifetime Lifet
     /// <summary>Rounds at most, for groups that take long.</summary>
     public int RoundsMax { get; init; } = int.MaxValue;
 
+    /// <summary>What the report says above the table: how the rows are measured.</summary>
+    public string Method { get; init; } = "";
+
+    /// <summary>Whether clients and members use mutual TLS.</summary>
+    public bool UsesTls { get; init; }
+
     /// <summary>Writes what new servers hold before any row.</summary>
     public Func<MeasuredCluster, Task> PrepareAsync { get; init; } = _ => Task.CompletedTask;
 

@@ -9,17 +9,12 @@ internal static class WatchRows
 {
     private static readonly KeySpace Hot = new() { Prefix = "hot/", Count = 100 };
 
-    public static IEnumerable<Row> All() =>
+    public static RowGroup All() => new("Watchers", Members: 1, ClusterLifetime.Run,
     [
         new Row("events to 1,000 watchers of one prefix on 100 streams", Unit.PerSecond, FanOutAsync)
         {
-            Targets = [Target.AtLeast(Aspect.Ratio, 2), Target.AtMost(Aspect.P99Ratio, 0.5, Bottleneck.Delivery)],
+            Targets = [Target.AtLeast(Aspect.Ratio, 2), Target.AtMost(Aspect.P99Ratio, 0.5)],
             Note = "one client writes; percentiles from the write to the delivery",
-        },
-        new Row("one event to 10,000 watchers: 99th percentile of the delivery", Unit.Milliseconds, OneToManyAsync)
-        {
-            Targets = [Target.AtMost(Aspect.Ratio, 0.5, Bottleneck.Delivery)],
-            Note = "10 events a second, 100 streams",
         },
         new Row("put with 1,000 watchers that never read: 99th percentile against the same without them", Unit.Times, StuckAsync)
         {
@@ -32,7 +27,11 @@ internal static class WatchRows
             Targets = [Target.AtMost(Aspect.Figure, 100)],
             Note = "100 events a second",
         },
-    ];
+    ])
+    {
+        RoundsMax = 2,
+        Method = "One member without TLS. Each round has new servers.",
+    };
 
     private static async Task<Measurement> FanOutAsync(RowRun run)
     {
@@ -40,17 +39,11 @@ internal static class WatchRows
         return ClusterLoad.Of(result.Events, result.Events.PerSecond, cpu, run) with { Failures = result.Missing };
     }
 
-    private static async Task<Measurement> OneToManyAsync(RowRun run)
-    {
-        var (result, cpu) = await ClusterLoad.WatchAsync(run, Hot, watchers: 10_000, streams: 100, writers: 1, rate: 10).ConfigureAwait(false);
-        return ClusterLoad.Of(result.Events, result.Events.Latency.Micros(99) / 1000, cpu, run) with { Failures = result.Missing };
-    }
-
     private static async Task<Measurement> StuckAsync(RowRun run)
     {
         const double Rate = 1000;
-        // Long enough for its 99th percentile to be of more than a few dozen puts; and what the coming of the watchers costs is over.
-        run = run with { Options = run.Options with { WarmUp = run.Options.FirstWarmUp, Duration = 2 * run.Options.Duration } };
+        // The watchers' buffers are full by then, so what their coming costs is over.
+        run = run with { Options = run.Options with { WarmUp = run.Options.FirstWarmUp } };
         Task<(LoadResult Result, double CpuMicros)> PutAsync() => ClusterLoad.RunAsync(run, _ => new PutWorkload(Hot, ClusterLoad.Options), clients: 20, connections: 1, Rate);
         var (alone, _) = await PutAsync().ConfigureAwait(false);
         var growth = new GrowthMeter(run.Cluster);

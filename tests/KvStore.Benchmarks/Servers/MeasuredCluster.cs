@@ -5,7 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A fresh cluster of one side, in clear text on loopback, whose processor time and memory are read from /proc.</summary>
+/// <summary>A fresh cluster of one side on loopback, whose processor time and memory are read from /proc.</summary>
 internal sealed class MeasuredCluster : IDisposable
 {
     // Errors only: neither side is to be measured by what it logs. The quota is above what any row writes.
@@ -22,22 +22,40 @@ internal sealed class MeasuredCluster : IDisposable
     /// <summary>Merging two million versions takes some ten seconds.</summary>
     private static readonly TimeSpan SettleLimit = TimeSpan.FromMinutes(2);
 
-    private readonly TestFolder _folder = new();
-    private readonly ServerProcess[] _members;
+    private readonly TestFolder _folder;
+    private readonly HttpClient _http;
+    private ServerProcess[] _members;
 
-    private MeasuredCluster(string program, int members, long? memoryBytes, string[] flags)
+    private MeasuredCluster(TestFolder folder, Certificates? certificates, string program, int members, long? memoryBytes, string[] flags)
     {
-        IsEtcd = Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
-        _members = members == 1
+        _folder = folder;
+        _http = certificates?.CreateHttpClient() ?? new HttpClient();
+        Certificates = certificates;
+        IsEtcd = IsEtcdProgram(program);
+        _members = members == 1 && certificates is null
             ? [ServerProcess.OneMember(program, _folder.Combine("data"), flags)]
-            : ServerProcess.Cluster(program, _folder.Path, members, "http", _ => flags);
+            : ServerProcess.Cluster(program, _folder.Path, members, Scheme, _ => [.. flags, .. certificates?.MemberFlags ?? []]);
         if (memoryBytes is { } bytes)
         {
             _members = [.. _members.Select(member => new ServerProcess(program, member.Name, member.ClientPort, member.PeerPort,
                 [.. member.Arguments, .. MemoryAllowance.Flags(IsEtcd, bytes)], MemoryAllowance.Environment(IsEtcd, bytes)))];
         }
+
+        Memory = new MemoryPeaks(() => Processes);
     }
 
+    /// <summary>Null without TLS.</summary>
+    public Certificates? Certificates { get; }
+
+    public MemoryPeaks Memory { get; }
+
+    /// <summary>The API server that uses this cluster, if there is one. It ends with the cluster.</summary>
+    public ApiServer? ApiServer { get; set; }
+
+    /// <summary>The members' client URLs, in the order of <see cref="Endpoints"/>.</summary>
+    public IReadOnlyList<string> Urls => [.. _members.Select(UrlOf)];
+
+    /// <summary>The first leader comes first, so that a single client takes the same way on both sides.</summary>
     public IReadOnlyList<string> Endpoints => [.. _members.Select(member => member.Endpoint)];
 
     /// <summary>Of the members, in their order.</summary>
@@ -48,15 +66,24 @@ internal sealed class MeasuredCluster : IDisposable
 
     public string Folder => _folder.Path;
 
-    public static async Task<MeasuredCluster> StartAsync(string program, int members, long? memoryBytes = null, string[]? further = null)
+    private string Scheme => Certificates is null ? "http" : "https";
+
+    public static bool IsEtcdProgram(string program) => Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
+
+    public static async Task<MeasuredCluster> StartAsync(
+        string program, int members, long? memoryBytes = null, string[]? further = null, bool usesTls = false)
     {
-        var cluster = new MeasuredCluster(program, members, memoryBytes, [.. Flags, .. further ?? []]);
+        var folder = new TestFolder();
+        var certificates = usesTls ? await Certificates.MakeAsync(folder.Combine("certificates")).ConfigureAwait(false) : null;
+        var cluster = new MeasuredCluster(folder, certificates, program, members, memoryBytes, [.. Flags, .. further ?? []]);
         try
         {
             foreach (var member in cluster._members)
                 member.Start();
             foreach (var member in cluster._members)
-                await UntilHealthyAsync(member).ConfigureAwait(false);
+                await cluster.UntilHealthyAsync(member).ConfigureAwait(false);
+            if (members > 1)
+                await cluster.PutLeaderFirstAsync().ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -71,7 +98,10 @@ internal sealed class MeasuredCluster : IDisposable
     public Task<TimeSpan> FillAsync(KeySpace keys) =>
         AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options, isSequential: true), clients: 200, keys.Count);
 
-    /// <summary>The same with many puts in a transaction, where it does not matter how the keys came.</summary>
+    /// <summary>Overwrites keys at random, so that the store no longer has them in the order of the keys.</summary>
+    public Task<TimeSpan> OverwriteAsync(KeySpace keys, long puts) => AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options), clients: 200, puts);
+
+    /// <summary>As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.</summary>
     public Task<TimeSpan> FillInBatchesAsync(KeySpace keys)
     {
         var batches = new BatchPutWorkload(keys, ClusterLoad.Options);
@@ -103,6 +133,7 @@ internal sealed class MeasuredCluster : IDisposable
             await ForgetCachedFilesAsync().ConfigureAwait(false);
         var started = Stopwatch.GetTimestamp();
         member.Start();
+        Memory.Forget();
         await UntilHealthyAsync(member).ConfigureAwait(false);
         return Stopwatch.GetElapsedTime(started);
     }
@@ -124,19 +155,6 @@ internal sealed class MeasuredCluster : IDisposable
         return TimeSpan.FromMilliseconds(ticks * 10);
     }
 
-    /// <summary>The largest resident set of any member so far.</summary>
-    public double PeakMemoryMegabytes() => _members.Max(member => Status(member, "VmHWM"));
-
-    /// <summary>The largest resident set of any member now.</summary>
-    public double MemoryMegabytes() => _members.Max(member => Status(member, "VmRSS"));
-
-    /// <summary>Peaks count from now on (/proc/PID/clear_refs).</summary>
-    public void ForgetPeaks()
-    {
-        foreach (var member in _members)
-            File.WriteAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/clear_refs"), "5");
-    }
-
     /// <summary>Heartbeats that leaders sent late, and changes of the leader that members saw, so far.</summary>
     public Task<long> TroublesAsync() => CountAsync(line => TroubleMetrics.Any(name => line.StartsWith(name, StringComparison.Ordinal)));
 
@@ -148,21 +166,14 @@ internal sealed class MeasuredCluster : IDisposable
     public Task<long> WatchersAsync() => CountAsync(line => line.StartsWith("etcd_debugging_mvcc_watcher_total ", StringComparison.Ordinal));
 
     /// <summary>The sum of some lines of the members' metrics.</summary>
-    private async Task<long> CountAsync(Func<string, bool> isCounted)
-    {
-        using var http = new HttpClient();
-        double sum = 0;
-        foreach (var member in _members)
-        {
-            var page = await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics")).ConfigureAwait(false);
-            sum += page.Split('\n').Where(isCounted).Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
-        }
-
-        return (long)sum;
-    }
+    public async Task<double> SumAsync(Func<string, bool> isCounted) =>
+        (await Task.WhenAll(_members.Select(member => SumAsync(member, isCounted))).ConfigureAwait(false)).Sum();
 
     public void Dispose()
     {
+        ApiServer?.Dispose();
+        Memory.Dispose();
+        _http.Dispose();
         foreach (var member in _members)
             member.Dispose();
         _folder.Dispose();
@@ -189,17 +200,41 @@ internal sealed class MeasuredCluster : IDisposable
             : throw new InvalidOperationException($"only {result.Done} of {calls} writes were done: {string.Join("; ", result.Failures.Keys)}");
     }
 
-    private static double Status(ServerProcess member, string field)
+    private string UrlOf(ServerProcess member) => $"{Scheme}://{member.Endpoint}";
+
+    private async Task<long> CountAsync(Func<string, bool> isCounted) => (long)await SumAsync(isCounted).ConfigureAwait(false);
+
+    private async Task<double> SumAsync(ServerProcess member, Func<string, bool> isCounted)
     {
-        var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/status")).First(text => text.StartsWith(field, StringComparison.Ordinal));
-        return double.Parse(line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) / 1024;
+        var page = await _http.GetStringAsync(new Uri($"{UrlOf(member)}/metrics")).ConfigureAwait(false);
+        return page.Split('\n').Where(isCounted).Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
     }
 
-    private static async Task UntilHealthyAsync(ServerProcess member)
+    private async Task PutLeaderFirstAsync()
+    {
+        static bool IsLeaderLine(string line) => line.StartsWith("etcd_server_is_leader ", StringComparison.Ordinal);
+        var leads = await Task.WhenAll(_members.Select(member => SumAsync(member, IsLeaderLine))).ConfigureAwait(false);
+        _members = [.. _members.Zip(leads).OrderByDescending(static pair => pair.Second).Select(static pair => pair.First)];
+    }
+
+    private async Task<bool> IsHealthyAsync(ServerProcess member)
+    {
+        try
+        {
+            using var response = await _http.GetAsync(new Uri($"{UrlOf(member)}/health")).ConfigureAwait(false);
+            return response.IsSuccessStatusCode;
+        }
+        catch (Exception failed) when (failed is HttpRequestException or TaskCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private async Task UntilHealthyAsync(ServerProcess member)
     {
         using var limit = new CancellationTokenSource(RestartLimit);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!await member.IsHealthyAsync().ConfigureAwait(false))
+        while (!await IsHealthyAsync(member).ConfigureAwait(false))
         {
             if (member.Process.HasExited)
                 throw new InvalidOperationException($"{member.Name} ended:\n{member.Process.Errors}");
