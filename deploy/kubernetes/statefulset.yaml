@@ -67,7 +67,7 @@ spec:
             - {name: ETCD_PEER_KEY_FILE, value: /certs/server/tls.key}
             - {name: ETCD_PEER_CLIENT_CERT_AUTH, value: "true"}
             - {name: ETCD_PEER_TRUSTED_CA_FILE, value: /certs/server/ca.crt}
-            # The container's memory limit, in bytes.
+            # The container's memory limit, in bytes. A member also finds it by itself; older releases need to be told.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             - {name: KVCTL_CACERT, value: /certs/client/ca.crt}

@@ -134,6 +134,16 @@ tests:
               runbook_url: https://git.example.com/OPERATIONS.md#alarmraised
       - {alertname: AlarmRaised, eval_time: 5m, exp_alerts: []}
 
+  - name: keys that nearly fill their memory fire, unless a compaction frees it
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_memory_keys_ratio{instance="full"}', values: 0.9 0.9 0.9}
+      - {series: 'kvstore_memory_keys_ratio{instance="compacted"}', values: 0.9 0.4 0.9}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="KeyMemoryLow", instance="full"}', value: 1}]
+
   - name: fast growth fires long before the quota is nearly full
     interval: 5m
     input_series:

@@ -105,6 +105,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its quota; at 100 % it refuses writes."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacelow'
+      - alert: KeyMemoryLow
+        expr: 100 * kvstore_memory_keys_ratio > 85
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The keys of {{ $labels.instance }} use {{ $value }} % of their memory; at 100 % the cluster refuses writes."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#keymemorylow'
       - alert: FileDescriptorsLow
         # A member keeps descriptors for its files, so with a low limit it closes new connections long before 80 % are open.
         expr: >-

@@ -191,6 +191,8 @@ public enum SweepProgress
 /// </summary>
 internal sealed class SupersededQueue
 {
+    public const int EntryBytes = 16;
+
     // 4096 entries of 16 bytes: small enough that memory is freed soon after the entries are read.
     private const int ChunkEntries = 4096;
 

@@ -19,6 +19,9 @@ public sealed class MvccWriter : MvccReader
     /// <summary>The maximum size of a deletion's two rows without the key. They have few numbers.</summary>
     private const int DeleteBytesMax = 64;
 
+    /// <summary>The lists of a batch are kept up to this length, about 1 MiB each. Only a large deletion needs more.</summary>
+    private const int KeptEventsMax = 16_384;
+
     private readonly StoreState _state;
     private readonly IndexSlabs _slabs;
     private readonly EventBlocks _blocks;
@@ -51,6 +54,17 @@ public sealed class MvccWriter : MvccReader
 
     /// <summary>The size of all stored key-value pairs in bytes, including old versions that the sweep has not removed yet. Differs between members.</summary>
     public long RetainedBytes => _state.RetainedBytes;
+
+    /// <summary>The memory of the index. Differs between members.</summary>
+    public IndexMemory Memory
+    {
+        get
+        {
+            var superseded = (long)_state.Superseded.Count * SupersededQueue.EntryBytes;
+            var live = Root.Height == 0 ? _slabs.Leaves[Root.Node].LiveCount : _slabs.Inners[Root.Node].Total().Live;
+            return new IndexMemory(_slabs.UsedBytes + superseded, _slabs.AllocatedBytes + superseded, live, _slabs.Keys.UsedBytes);
+        }
+    }
 
     /// <summary>The number of operations since the store was opened.</summary>
     public WriteCounts Counts => _counts;
@@ -117,6 +131,14 @@ public sealed class MvccWriter : MvccReader
         Check.That(_inTxn, "a delete is part of a transaction");
         _counts = _counts with { DeleteRanges = _counts.DeleteRanges + 1 };
         _deleted.Clear();
+        if (!end.IsEmpty)
+        {
+            // Lists that double would need three times their memory.
+            var count = (int)Count(key, end, Revision.Zero);
+            _deleted.EnsureCapacity(count);
+            _events.EnsureCapacity(_events.Count + count);
+        }
+
         // Find all keys first and delete them afterwards, because a cursor is invalid after a change.
         for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext();)
         {
@@ -171,6 +193,9 @@ public sealed class MvccWriter : MvccReader
         _state.Publish();
         var committed = new CommittedBatch(before, _state.Current, _events.ToArray());
         _events.Clear();
+        _deleted.Clear();
+        if (_events.Capacity > KeptEventsMax)
+            (_events.Capacity, _deleted.Capacity) = (0, 0);
         return committed;
     }
 
@@ -274,6 +299,13 @@ public sealed class MvccWriter : MvccReader
 /// <param name="After">The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.</param>
 /// <param name="Events">The changes of (Before, After], in revision order.</param>
 public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMemory<KeyEvent> Events);
+
+/// <summary>The memory of the index in bytes.</summary>
+/// <param name="UsedBytes">For all keys and versions that are not compacted.</param>
+/// <param name="AllocatedBytes">Also the space that compactions have freed for later keys.</param>
+/// <param name="LiveKeys">The number of keys that are not deleted.</param>
+/// <param name="KeyBytes">The part of <paramref name="UsedBytes"/> for the bytes of the keys themselves.</param>
+public readonly record struct IndexMemory(long UsedBytes, long AllocatedBytes, long LiveKeys, long KeyBytes);
 
 /// <summary>The result of a put. <see cref="Previous"/> is null if the key did not exist.</summary>
 public readonly record struct PutOutcome(ItemRevision Modified, KeyVersion? Previous);

@@ -210,6 +210,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         UncommittedBytesMax = options.UncommittedBytesMax,
         ApplyBatchBytesMax = options.ApplyBatchBytesMax,
         BacklogBytesMax = options.BacklogBytesMax,
+        InflightBytesMax = options.InflightBytesMax,
+        ChunkEntriesMax = options.LogChunkEntriesMax,
         PendingReadsMax = options.WaitingReadsMax,
     };
 }

@@ -132,11 +132,20 @@ public sealed record NodeOptions
     public WatchLaneOptions Watch { get; init; } = new() { Prng = new Prng(0) };
 
     /// <summary>
-    /// The maximum number of bytes of applied entries in memory; at least half of it is kept. They are for members that were
+    /// The maximum number of bytes of applied entries in the log; at least half of it is kept. They are for members that were
     /// disconnected, because a member whose missing entries are gone needs a snapshot of the whole store. 64 MiB is half a minute
-    /// of ten thousand small writes per second, and as much memory as a machine with 1 GiB can spare.
+    /// of ten thousand small writes per second. They are on disk; but older releases read them all into memory when they start.
     /// </summary>
     public long CatchUpBytesMax { get; init; } = 64L << 20;
+
+    /// <summary>Above this many bytes of entries in memory, a leader frees even those that a follower is waiting for, and reads them again.</summary>
+    public long LoadedLogBytesMax { get; init; } = 16L << 20;
+
+    /// <summary>See <see cref="Raft.RaftOptions.ChunkEntriesMax"/>.</summary>
+    public int LogChunkEntriesMax { get; init; } = 1024;
+
+    /// <summary>The maximum number of bytes of entries on their way to one member.</summary>
+    public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
     /// The number of applied entries to keep, if the operator sets it and they fit in <see cref="CatchUpBytesMax"/>. Null: only the number of bytes
@@ -146,12 +155,11 @@ public sealed record NodeOptions
 
     /// <summary>
     /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: etcd's default until the log
-    /// is cut for the first time. After that, zero applies, because a new member needs a snapshot anyway. Keeping
-    /// <see cref="CatchUpBytesMax"/> would cost that memory, and 3 % of a put's processor time in the garbage collector.
+    /// is cut for the first time. After that, zero applies, because a new member needs a snapshot anyway.
     /// </summary>
     public ulong LoneCatchUpEntries { get; init; } = 5_000;
 
-    /// <summary>The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed from memory again.</summary>
+    /// <summary>The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed again.</summary>
     public ulong CompactLogEvery { get; init; } = 1_000;
 
     /// <summary>The time between two flushes of the store. A restart applies the entries after the last flush again.</summary>
@@ -161,10 +169,13 @@ public sealed record NodeOptions
     public ulong FlushAfterEntries { get; init; } = 100_000;
 
     /// <summary>
-    /// Flush earlier after this many bytes of applied entries. A restart reads all of them into memory, and 100,000 puts of 10 KB
+    /// Flush earlier after this many bytes of applied entries. A restart applies all of them again, and 100,000 puts of 10 KB
     /// would be a gigabyte. This is twice the amount that the store buffers before it flushes by itself, so ordinary loads do not flush more often.
     /// </summary>
     public long FlushAfterBytes { get; init; } = 128L << 20;
+
+    /// <summary>Replaces <see cref="FlushAfterBytes"/> for the first flush after the start: eight of the smallest memory tables.</summary>
+    public long FirstFlushAfterBytes { get; init; } = 32L << 20;
 
     /// <summary>
     /// The number of versions that one step of the compaction sweep removes between two batches of entries. A step takes 0.2 to 1

@@ -137,6 +137,11 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>The number of operations since the store was opened; for metrics.</summary>
     public ApplyCounts Counts { get; init; }
 
+    public Mvcc.IndexMemory Index { get; init; }
+
+    /// <summary>The memory of the leases.</summary>
+    public long LeaseBytes { get; init; }
+
     public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
 
     /// <summary>True if the member must not pass its data on: see <see cref="AlarmTable.Suspects"/>.</summary>

@@ -9,7 +9,10 @@ namespace KvStore.Primitives;
 public sealed class ByteWriter : IBufferWriter<byte>
 {
     /// <summary>Arrays of at least this size come from the shared pool: getting their pages from the system costs as much as filling them.</summary>
-    private const int PooledBytesMin = 1 << 20;
+    private const int PooledBytesMin = 128 << 10;
+
+    /// <summary>A larger array is not kept for a writer that has become small again.</summary>
+    private const int UnusedBytesMax = 2 << 20;
 
     private byte[] _buffer;
 
@@ -33,7 +36,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
     /// </summary>
     public void Clear(int keptBytesMax)
     {
-        if (Capacity > keptBytesMax)
+        if (Capacity > keptBytesMax || (Capacity > UnusedBytesMax && WrittenCount < Capacity / 256))
             Release();
         else
             Clear();
@@ -45,7 +48,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
         Clear();
         if (_buffer.Length < PooledBytesMin)
             return;
-        ArrayPool<byte>.Shared.Return(_buffer);
+        LargeArrays.Pool.Return(_buffer);
         _buffer = [];
     }
 
@@ -98,7 +101,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
         var needed = checked(WrittenCount + length);
         var size = (int)Math.Min(Math.Max((long)needed, _buffer.Length * 2L), Array.MaxLength);
         // The unwritten part is never read, so it need not be zeroed.
-        var larger = size < PooledBytesMin ? GC.AllocateUninitializedArray<byte>(size) : ArrayPool<byte>.Shared.Rent(size);
+        var larger = size < PooledBytesMin ? GC.AllocateUninitializedArray<byte>(size) : LargeArrays.Pool.Rent(size);
         WrittenSpan.CopyTo(larger);
         _buffer = larger;
     }

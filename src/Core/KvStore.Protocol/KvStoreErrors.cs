@@ -6,6 +6,9 @@ public static class KvStoreErrors
     /// <summary>Begins the error in a member's status that says why it completes no write.</summary>
     public const string StalledPrefix = "kvstore: stalled: ";
 
+    /// <summary>The error in a member's status that says why it has raised the NOSPACE alarm below its quota.</summary>
+    public const string KeysBeyondMemory = "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
+
     public static readonly EtcdError OnlyVotersAreReplaced =
         new(GrpcCode.FailedPrecondition, "kvstore: only a voting member can be replaced: remove this learner and add another");
 
@@ -21,6 +24,12 @@ public static class KvStoreErrors
     /// <summary>Unavailable is the code by which clients know that a write may have taken effect.</summary>
     public static readonly EtcdError AppliedWithoutResponse =
         new(GrpcCode.Unavailable, "kvstore: the request was applied, but its response is too large for this member: read the keys in pages");
+
+    public static readonly EtcdError ResponseBeyondMemory =
+        new(GrpcCode.ResourceExhausted, "kvstore: the response is too large for this member's memory: read the keys in pages");
+
+    public static readonly EtcdError DeletionBeyondMemory =
+        new(GrpcCode.ResourceExhausted, "kvstore: this member has too little memory to delete so many keys at once: delete smaller ranges");
 
     public static readonly EtcdError NoSpaceForCopy =
         new(GrpcCode.ResourceExhausted, "kvstore: not enough disk space on this member to take a snapshot");

@@ -33,7 +33,7 @@ public sealed class RaftCore
         Options = options;
         _prng = prng;
         var start = restored.Start;
-        Log = new RaftLog(start.Index, start.Term, restored.Entries);
+        Log = new RaftLog(start.Index, start.Term, restored.Entries, options.ChunkEntriesMax);
         Membership = restored.Membership;
         Term = restored.HardState.Term;
         _vote = restored.HardState.Vote;
@@ -61,7 +61,7 @@ public sealed class RaftCore
 
     public LogIndex FirstIndex => Log.FirstIndex;
 
-    /// <summary>The size of the entries in memory; <see cref="CompactLog"/> frees them.</summary>
+    /// <summary>The size of all entries of the log; <see cref="CompactLog"/> removes them.</summary>
     public long LogBytes => Log.Bytes;
 
     public long UncommittedBytes => _leader.UncommittedBytes;
@@ -271,6 +271,12 @@ public sealed class RaftCore
 
     /// <summary>Removes entries up to the index; they must be applied. A peer that still needs one of them gets a snapshot.</summary>
     public void CompactLog(LogIndex upTo) => Log.Compact(upTo);
+
+    /// <summary>
+    /// Frees the data of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it is sending to. A peer that
+    /// needs the others gets them through <see cref="Ready.AppendsFromDisk"/>.
+    /// </summary>
+    public void UnloadLog(long bytesMax) => Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
     /// <summary>The term of an entry, or null if the log does not contain the index.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);

@@ -37,7 +37,16 @@ public sealed record RaftOptions
     /// <summary>Bytes of entries in one append message; a larger entry is sent alone. Large messages delay the heartbeats after them.</summary>
     public long AppendBytesMax { get; init; } = 1L << 20;
 
-    /// <summary>Bytes of uncommitted entries on a leader; further proposals are refused. Limits memory use while there is no quorum.</summary>
+    /// <summary>Appends in flight to a peer whose entries come from disk. More would delay the syncs of new entries.</summary>
+    public int AppendsFromDiskMax { get; init; } = 4;
+
+    /// <summary>Entries that leave memory together. Tests use few, so that short logs are read from disk, too.</summary>
+    public int ChunkEntriesMax { get; init; } = LogChunk.EntriesMax;
+
+    /// <summary>
+    /// Bytes of uncommitted entries on a leader; further proposals are refused. Limits memory use while there is no quorum. Above it, a
+    /// follower accepts only one append for each heartbeat, because its leader may have more memory.
+    /// </summary>
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
     /// <summary>Bytes of entries that are handed out but not yet reported as applied. Limits one batch of the state machine.</summary>

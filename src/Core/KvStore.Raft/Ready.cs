@@ -20,6 +20,8 @@ public sealed class Ready
 
     internal List<RaftMessage> NowList { get; } = [];
 
+    internal List<(RaftMessage Append, LogIndex Last)> FromDiskList { get; } = [];
+
     internal List<RaftMessage> AfterPersistList { get; } = [];
 
     internal List<ReadState> ReadList { get; } = [];
@@ -38,6 +40,12 @@ public sealed class Ready
 
     /// <summary>Messages that do not depend on this member's disk.</summary>
     public IReadOnlyList<RaftMessage> MessagesNow => NowList;
+
+    /// <summary>
+    /// Appends without their entries, which <see cref="RaftCore.UnloadLog"/> has freed. Add the entries up to Last from the log on disk.
+    /// Send them before the later appends to the same peer; otherwise it rejects those, and gets them again.
+    /// </summary>
+    public IReadOnlyList<(RaftMessage Append, LogIndex Last)> AppendsFromDisk => FromDiskList;
 
     /// <summary>Messages that may be sent only when everything up to <see cref="PersistMark"/> is on disk.</summary>
     public IReadOnlyList<RaftMessage> MessagesAfterPersist => AfterPersistList;
@@ -72,13 +80,14 @@ public sealed class Ready
     internal bool IsEmpty =>
         HardState is null && AppendList.Count == 0 && NowList.Count == 0 && AfterPersistList.Count == 0 && ApplyList.Count == 0
         && ReadList.Count == 0 && RefusedList.Count == 0 && SnapshotToInstall is null && SnapshotList.Count == 0
-        && TraceList.Count == 0 && !LeaderChanged;
+        && TraceList.Count == 0 && FromDiskList.Count == 0 && !LeaderChanged;
 
     internal void Clear()
     {
         AppendList.Clear();
         ApplyList.Clear();
         NowList.Clear();
+        FromDiskList.Clear();
         AfterPersistList.Clear();
         ReadList.Clear();
         RefusedList.Clear();

@@ -10,7 +10,7 @@ internal sealed class LogOpening
 {
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
-    private readonly Replay _replay = new();
+    private readonly Replay _replay;
     private readonly List<SegmentName> _stale = [];
     private SegmentTail _tail;
     private long _provenEnd;
@@ -19,6 +19,7 @@ internal sealed class LogOpening
     {
         _directory = directory;
         _options = options;
+        _replay = new Replay(options.LoadedBytesMax);
     }
 
     public List<SegmentExtent> Segments { get; } = [];
@@ -28,6 +29,10 @@ internal sealed class LogOpening
 
     /// <summary>True if the last segment is sealed: writing continues in a new one.</summary>
     public bool IsSealed => _replay.IsSealed;
+
+    public WalSnapshot Mark => _replay.Snapshot;
+
+    public EntryPlaces Places => _replay.Places;
 
     public long EndOffset { get; private set; }
 

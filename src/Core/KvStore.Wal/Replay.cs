@@ -8,11 +8,17 @@ namespace KvStore.Wal;
 /// Rebuilds the log from its records, in the order they were written. Every record that arrives here has a valid checksum. So a
 /// record that contradicts earlier ones means damage or a defect, never a torn write. The log is then refused with the file and the offset.
 /// </summary>
-internal sealed class Replay
+internal sealed class Replay(long loadedBytesMax)
 {
     private readonly List<LogEntry> _entries = [];
     private LogIndex _first = new(1);
+
+    // Below _first if entries were unloaded.
+    private LogIndex _firstOnDisk = new(1);
     private bool _inFirstSegment = true;
+    private (LogIndex Index, Term Term) _unloaded;
+    private long _loadedBytes;
+    private SegmentName _segment;
     private string _file = "";
     private long _offset;
 
@@ -24,12 +30,14 @@ internal sealed class Replay
 
     public bool IsSealed { get; private set; }
 
+    public EntryPlaces Places { get; } = new();
+
     private LogIndex Last => new(_first.Value + (ulong)_entries.Count - 1);
 
     /// <summary>Reads all valid records of the next segment, up to its seal.</summary>
     public void Read(SegmentReader reader, SegmentName name, string path)
     {
-        _file = path;
+        (_segment, _file) = (name, path);
         IsSealed = false;
         while (!IsSealed && reader.MoveNext())
         {
@@ -49,8 +57,9 @@ internal sealed class Replay
     public WalRecovery Finish(long repairedBytes)
     {
         Check.That(Identity is not null, "a log has a head");
-        if (_first > Snapshot.Index.Next)
-            throw Damaged($"the entries {Snapshot.Index.Next} to {_first.Previous} are missing: the log starts after {Snapshot.Index}");
+        var start = _unloaded.Index > Snapshot.Index ? new WalSnapshot(_unloaded.Index, _unloaded.Term, default) : Snapshot;
+        if (_firstOnDisk > Snapshot.Index.Next)
+            throw Damaged($"the entries {Snapshot.Index.Next} to {_firstOnDisk.Previous} are missing: the log starts after {Snapshot.Index}");
         DropUpTo(Snapshot.Index);
         var last = LogIndex.Max(Last, Snapshot.Index);
         if (HardState.Commit > last)
@@ -59,7 +68,8 @@ internal sealed class Replay
         {
             Identity = Identity,
             HardState = Completed(),
-            Start = Snapshot,
+            Start = start,
+            Mark = Snapshot.Index,
             Entries = _entries,
             WasEmpty = false,
             RepairedBytes = repairedBytes,
@@ -70,7 +80,7 @@ internal sealed class Replay
     // the new term or a vote in it yet. So the term can be taken from the entries.
     private HardState Completed()
     {
-        var lastTerm = _entries.Count > 0 ? _entries[^1].Term : Snapshot.Term;
+        var lastTerm = _entries.Count > 0 ? _entries[^1].Term : _unloaded.Index > Snapshot.Index ? _unloaded.Term : Snapshot.Term;
         var commit = LogIndex.Max(HardState.Commit, Snapshot.Index);
         return HardState.Term < lastTerm ? new HardState(lastTerm, MemberId.None, commit) : HardState with { Commit = commit };
     }
@@ -87,7 +97,7 @@ internal sealed class Replay
             throw Damaged("the head and the name of the segment differ");
         MustBeSensible(first);
         if (_inFirstSegment)
-            _first = first;
+            _first = _firstOnDisk = first;
         else if (identity != Identity)
             throw Damaged($"the segment belongs to {identity}, the previous segment to {Identity}");
         else if (first != Last.Next)
@@ -122,25 +132,54 @@ internal sealed class Replay
         if (state.Term < HardState.Term)
             throw Damaged($"the term decreases from {HardState.Term} to {state.Term}");
         HardState = state;
+        if (_loadedBytes > loadedBytesMax)
+            Unload();
+    }
+
+    // Only committed entries, because no later record replaces them. Half of the memory is freed, so that the list seldom moves.
+    private void Unload()
+    {
+        var (count, bytes) = (0, _loadedBytes);
+        while (count < _entries.Count && _entries[count].Index <= HardState.Commit && bytes > loadedBytesMax / 2)
+            bytes -= MemoryOf(_entries[count++]);
+        if (count == 0)
+            return;
+        _unloaded = (_entries[count - 1].Index, _entries[count - 1].Term);
+        DropUpTo(_unloaded.Index);
     }
 
     private void OnEntry(ReadOnlySpan<byte> payload)
     {
-        var term = new Term(Number(payload, 2));
-        var index = new LogIndex(Number(payload, 10));
+        var entry = EntryOf(payload);
+        var (term, index) = (entry.Term, entry.Index);
         MustBeSensible(index);
-        if (index <= Snapshot.Index || index > Last.Next)
+        if (index <= Snapshot.Index || index <= _unloaded.Index || index > Last.Next)
             throw Damaged($"entry {index} does not follow a log from {Snapshot.Index.Next} to {Last}");
         if (index < _first)
         {
-            _entries.Clear();
-            _first = index;
+            Remove(0, _entries.Count);
+            _first = _firstOnDisk = index;
         }
 
-        _entries.RemoveRange((int)(index - _first), _entries.Count - (int)(index - _first));
+        Remove((int)(index - _first), _entries.Count - (int)(index - _first));
         if (_entries.Count > 0 && term < _entries[^1].Term)
             throw Damaged($"entry {index} has term {term}, but the previous entry has term {_entries[^1].Term}");
-        _entries.Add(new LogEntry(term, index, (LogEntryKind)payload[1], CopyOf(payload[RecordBuffer.EntryPrefixBytes..])));
+        _entries.Add(entry);
+        _loadedBytes += MemoryOf(entry);
+        Places.Add(index, _segment, _offset);
+    }
+
+    public static LogEntry EntryOf(ReadOnlySpan<byte> payload) => new(
+        new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), (LogEntryKind)payload[1], CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
+
+    // With the head of its array, and its places in this list and in raft's.
+    private static long MemoryOf(in LogEntry entry) => entry.Data.Length + 128;
+
+    private void Remove(int start, int count)
+    {
+        for (var i = start; i < start + count; i++)
+            _loadedBytes -= MemoryOf(_entries[i]);
+        _entries.RemoveRange(start, count);
     }
 
     private void OnMark(ReadOnlySpan<byte> payload)
@@ -156,8 +195,10 @@ internal sealed class Replay
         Snapshot = snapshot;
         if (emptiesLog)
         {
-            _entries.Clear();
-            _first = snapshot.Index.Next;
+            Remove(0, _entries.Count);
+            Places.Clear();
+            _unloaded = default;
+            _first = _firstOnDisk = snapshot.Index.Next;
         }
         else
         {
@@ -177,7 +218,7 @@ internal sealed class Replay
         if (index < _first)
             return;
         var count = Math.Min((ulong)_entries.Count, index - _first + 1);
-        _entries.RemoveRange(0, (int)count);
+        Remove(0, (int)count);
         _first += count;
     }
 

@@ -23,6 +23,9 @@ public sealed record WalOptions
     /// <summary>The maximum number of bytes kept in memory before they are written to the file ahead of the sync. Limits the buffer, not the batch.</summary>
     public int BufferBytesMax { get; init; } = 4 << 20;
 
+    /// <summary>Opening keeps about this much of the log in memory, and leaves older committed entries on disk.</summary>
+    public long LoadedBytesMax { get; init; } = long.MaxValue;
+
     internal void Validate()
     {
         Check.That(SegmentBytes is >= SegmentBytesMin and <= SegmentBytesMax, "SegmentBytes is between 4 KiB and 16 GiB");

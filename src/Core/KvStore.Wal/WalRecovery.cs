@@ -9,8 +9,14 @@ public sealed record WalRecovery
 
     public required HardState HardState { get; init; }
 
-    /// <summary>The last snapshot mark; the first of <see cref="Entries"/> follows it directly.</summary>
+    /// <summary>
+    /// The first of <see cref="Entries"/> follows it directly. It is the last snapshot mark, unless the log has more than
+    /// <see cref="WalOptions.LoadedBytesMax"/>.
+    /// </summary>
     public required WalSnapshot Start { get; init; }
+
+    /// <summary>The index of the last snapshot mark. Entries between it and <see cref="Start"/> are committed, and only on disk.</summary>
+    public LogIndex Mark { get; init; }
 
     /// <summary>The entries after <see cref="Start"/>, without a gap.</summary>
     public required IReadOnlyList<LogEntry> Entries { get; init; }

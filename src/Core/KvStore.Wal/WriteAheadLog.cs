@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. Raft keeps the entries in memory; the
-/// log is read only at the start.
+/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. It is read at the start, and for
+/// members that are behind.
 /// </summary>
 /// <remarks>
 /// <para>Invariants. WAL-1: the next <see cref="Open"/> finds everything appended before a successful <see cref="Sync"/>, after any
@@ -31,6 +31,9 @@ public sealed class WriteAheadLog : IDisposable
     private readonly RecordBuffer _buffer = new();
     private readonly TermRuns _terms = new();
 
+    // The terms of earlier entries are unknown, if the start left them on disk.
+    private readonly LogIndex _loadedAfter;
+    private EntryPlaces _places = new();
     private IFile? _file;
     private HardState _hardState;
     private WalSnapshot _snapshot;
@@ -57,7 +60,7 @@ public sealed class WriteAheadLog : IDisposable
         _segments = segments;
         _hardState = recovered.HardState;
         _snapshot = recovered.Start;
-        LastIndex = recovered.Start.Index;
+        LastIndex = _loadedAfter = recovered.Start.Index;
         _terms.StartAfter(recovered.Start.Index, recovered.Start.Term);
         foreach (var entry in recovered.Entries)
         {
@@ -135,7 +138,11 @@ public sealed class WriteAheadLog : IDisposable
     private static WriteAheadLog Continue(
         LogDirectory files, WalOptions options, ITraceSink trace, IDisposable directoryLock, LogOpening opening, WalRecovery recovered)
     {
-        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening.Segments);
+        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening.Segments)
+        {
+            _snapshot = opening.Mark,
+            _places = opening.Places,
+        };
         var last = opening.Segments[^1];
         log._buffer.StartAt(last.Name.Sequence, opening.EndOffset, opening.LastChecksum);
         log._syncedEnd = opening.EndOffset;
@@ -174,6 +181,7 @@ public sealed class WriteAheadLog : IDisposable
             _terms.CutFrom(entry.Index);
         Check.That(entry.Term >= _terms.At(entry.Index.Previous), "terms never decrease along the log");
         MakeRoom(RecordBuffer.EntrySize(entry.Data.Length));
+        _places.Add(entry.Index, _segments[^1].Name, _buffer.EndOffset);
         _buffer.AddEntry(entry, _syncedEnd);
         _terms.Add(entry.Index, entry.Term);
         LastIndex = entry.Index;
@@ -195,7 +203,7 @@ public sealed class WriteAheadLog : IDisposable
     public void MarkSnapshot(LogIndex index, Term term, ReadOnlySpan<byte> membership)
     {
         MustBeUsable();
-        Check.That(index >= _snapshot.Index, "the start of the log never moves back");
+        Check.That(index >= _snapshot.Index && index >= _loadedAfter, "the start of the log never moves back");
         var snapshot = new WalSnapshot(index, term, membership.ToArray());
         var emptiesLog = index > LastIndex || _terms.At(index) != term;
         MakeRoom(RecordBuffer.MarkSize(membership.Length));
@@ -205,11 +213,23 @@ public sealed class WriteAheadLog : IDisposable
         {
             LastIndex = index;
             _terms.StartAfter(index, term);
+            _places.Clear();
         }
         else
         {
             _terms.ForgetBelow(index);
         }
+    }
+
+    /// <summary>
+    /// Reads entries that were synced, from <paramref name="from"/> on: at least one, none after <paramref name="last"/>, and not much more
+    /// than 256 KiB before the last of them.
+    /// </summary>
+    public void ReadSome(LogIndex from, LogIndex last, List<LogEntry> destination)
+    {
+        MustBeUsable();
+        Check.That(from >= FirstIndex && from <= last && last <= LastIndex, "only entries of the log are read");
+        EntryReading.ReadRun(_directory, _places, from, last, destination);
     }
 
     /// <summary>Makes everything appended durable with one sync. After an error, the caller must stop the process (D3).</summary>
@@ -247,6 +267,7 @@ public sealed class WriteAheadLog : IDisposable
         _directory.Sync();
         _failed = false;
         _segments.RemoveRange(0, count);
+        _places.ForgetBefore(_segments[0].Name);
         CountBytes();
         _trace.Emit(new TraceEvent(TraceKind.WalPrefixRemoved, upTo.Value, (ulong)count));
     }

@@ -83,6 +83,8 @@ public sealed record ApiOptions
     /// <summary>Pause before a message is offered again to a lane that is full.</summary>
     public TimeSpan LaneRetryInterval { get; init; } = TimeSpan.FromMilliseconds(1);
 
+    public MemoryOptions Memory { get; init; } = new();
+
     public TopOptions Top { get; init; } = new();
 
     public ServiceEvents Events { get; init; } = new();

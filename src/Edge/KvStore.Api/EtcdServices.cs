@@ -16,6 +16,7 @@ public sealed class EtcdServices : IDisposable
     private readonly RequestRules _rules;
     private readonly CallRecorder? _recorder;
     private readonly TopService _top;
+    private readonly QuotaGuard _quota;
     private readonly PasswordHasher _passwords;
 
     /// <param name="node">The node. It sends its replies to <paramref name="calls"/>.</param>
@@ -28,7 +29,7 @@ public sealed class EtcdServices : IDisposable
     {
         var headers = new ResponseHeaders(node);
         var nodeCalls = new NodeCalls(node, calls, ids, peers, options, security);
-        var quota = new QuotaGuard(node, nodeCalls, options);
+        var quota = _quota = new QuotaGuard(node, nodeCalls, options);
         var accounts = new LimitAccounts(options.Time);
         _leaderChanges = new LeaderChanges(node, options.Time);
         var leader = new LeaderCalls(node, peers, _leaderChanges, options);
@@ -86,6 +87,8 @@ public sealed class EtcdServices : IDisposable
 
     public PrefixMetrics PrefixMetrics { get; }
 
+    public KeyMemory Keys => _quota.Keys;
+
     public MemberMetrics Metrics { get; }
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.Admit"/>.</summary>
@@ -93,6 +96,9 @@ public sealed class EtcdServices : IDisposable
 
     /// <summary>For <see cref="GrpcMiddlewareOptions.OnFinished"/>: records the call for the Top service.</summary>
     public void Record(GrpcCall call, GrpcStatus status, long ended) => _recorder?.OnFinished(call, status, ended);
+
+    /// <summary>Call this with each tick if <see cref="ApiOptions.Memory"/> limits the keys.</summary>
+    public void OnTick() => _quota.OnTick();
 
     public void Dispose()
     {

@@ -6,6 +6,9 @@ public sealed record ServiceEvents
     /// <summary>A request to /health failed, with the body of its answer.</summary>
     public Action<HealthFailure, string>? OnUnhealthy { get; init; }
 
+    /// <summary>The keys have become too large for this member's memory, or fit again; with their bytes.</summary>
+    public Action<bool, long>? OnKeysFull { get; init; }
+
     /// <summary>A Defragment call was authorized.</summary>
     public Action? OnDefragmentStarted { get; init; }
 

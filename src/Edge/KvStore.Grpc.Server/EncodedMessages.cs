@@ -46,6 +46,13 @@ public sealed class EncodedRequest
         static context => new EncodedRequest(context.PayloadAsReadOnlySequence().First));
 }
 
+/// <summary>An answer that is too large for memory. The <see cref="EncodedAnswer.RestBytes"/> after its head are made while it is sent.</summary>
+public abstract class PiecewiseAnswer : EncodedAnswer
+{
+    /// <summary>The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its message.</summary>
+    protected internal abstract ValueTask<ReadOnlyMemory<byte>> NextAsync();
+}
+
 /// <summary>An encoded message in several pieces, which are written one after another. The pieces may change after sending.</summary>
 public class EncodedAnswer
 {

@@ -51,7 +51,7 @@ public sealed class GrpcMiddleware
         var features = context.Features;
         var request = features.Find<IHttpRequestFeature>()!;
         if (!HttpProtocol.IsHttp2(request.Protocol))
-            return next(context);
+            return PassOn(context, next);
         ClientGuard.OnBegun(features);
 
         // CONNECT has no path.
@@ -59,13 +59,13 @@ public sealed class GrpcMiddleware
         string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
         if (!GrpcHeaders.IsGrpcContentType(contentType))
-            return isMethod ? Refuse(context, StatusCodes.Status415UnsupportedMediaType, GrpcTexts.InvalidContentType(contentType ?? "")) : next(context);
+            return isMethod ? Refuse(context, StatusCodes.Status415UnsupportedMediaType, GrpcTexts.InvalidContentType(contentType ?? "")) : PassOn(context, next);
         if (!HttpMethods.IsPost(request.Method))
             return Refuse(context, StatusCodes.Status405MethodNotAllowed, GrpcTexts.NotPost(request.Method));
         if (entry is null)
             return Refuse(context, StatusCodes.Status200OK, _table.UnknownPath(path));
 
-        if (!TryReadTimeout(headers, out var timeout, out var refusal) || !TryReadMetadata(headers, out refusal))
+        if (!TryReadTimeout(headers, out var timeout, out var refusal) || !TryReadMetadata(headers, out var headerBytes, out refusal))
             return Refuse(context, StatusCodes.Status400BadRequest, refusal);
         return RunAsync(_table.NewCall(new CallStart
         {
@@ -76,7 +76,26 @@ public sealed class GrpcMiddleware
             Entry = isNested ? entry.Uncounted() : entry,
             Timeout = timeout,
             IsNested = isNested,
+            Memory = features.Find<ConnectionMemory>(),
+            HeaderBytes = headerBytes,
         }));
+    }
+
+    private static Task PassOn(HttpContext context, RequestDelegate next) =>
+        ConnectionMemory.Of(context) is { } memory ? PassOnAsync(context, next, memory) : next(context);
+
+    private static async Task PassOnAsync(HttpContext context, RequestDelegate next, ConnectionMemory memory)
+    {
+        TryReadMetadata(context.Request.Headers, out var headerBytes, out _);
+        memory.BeginCall(headerBytes);
+        try
+        {
+            await next(context).ConfigureAwait(false);
+        }
+        finally
+        {
+            memory.EndCall(context.Request.Headers, headerBytes);
+        }
     }
 
     internal void OnReceived(long bytes) => Interlocked.Add(ref _bytesReceived, bytes);
@@ -112,6 +131,7 @@ public sealed class GrpcMiddleware
             Interlocked.Increment(ref _finiteStreams);
         call.Entry.Counters.OnStarted();
         call.Span = CallSpans.Begin(call);
+        call.Memory?.BeginCall(call.HeaderBytes);
     }
 
     private GrpcStatus CheckCall(GrpcCall call)
@@ -119,6 +139,8 @@ public sealed class GrpcMiddleware
         // As in Go's server. The caller has given up already, so its request must have no effect.
         if (call.Timeout == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
+        if (call.Memory is { HasTooMuch: true })
+            return RequestBudget.TooManyRequests;
         var encoding = call.Headers.GrpcEncoding;
         if (encoding.Count > 0 && encoding[0] is { Length: > 0 } name && name is not ("identity" or GzipMessage.Encoding))
             return GrpcTexts.NoDecompressor(name, isServer: true);
@@ -136,6 +158,7 @@ public sealed class GrpcMiddleware
         CallSpans.End(call.Span, status);
         Options.OnFinished?.Invoke(call, status);
         call.ReleaseRequest();
+        call.Memory?.EndCall(call.Headers, call.HeaderBytes);
     }
 
     private static void WriteStatus(IHeaderDictionary target, in GrpcStatus status)
@@ -172,11 +195,13 @@ public sealed class GrpcMiddleware
     }
 
     // Like Go's server, check the binary headers of all calls here. Otherwise each handler that reads one would have to check it.
-    private static bool TryReadMetadata(IHeaderDictionary headers, out GrpcStatus refusal)
+    private static bool TryReadMetadata(IHeaderDictionary headers, out int bytes, out GrpcStatus refusal)
     {
-        refusal = default;
+        (bytes, refusal) = (0, default);
         foreach (var (name, values) in headers)
         {
+            foreach (var value in values)
+                bytes += name.Length + (value?.Length ?? 0);
             if (!name.EndsWith(GrpcHeaders.BinarySuffix, StringComparison.OrdinalIgnoreCase))
                 continue;
             foreach (var value in values)
@@ -216,6 +241,9 @@ public sealed record GrpcMiddlewareOptions
 
     /// <summary>The memory budget for large answers. Middlewares that share memory must share the budget.</summary>
     public AnswerBudget Answers { get; init; } = AnswerBudget.OfProcess(TimeProvider.System);
+
+    /// <summary>The memory budget for large requests, on connections that <see cref="ClientMemory"/> counts. Null: no limit.</summary>
+    public RequestBudget? Requests { get; init; }
 
     /// <summary>Clock and timers for deadlines.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;

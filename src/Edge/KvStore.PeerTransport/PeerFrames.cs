@@ -1,7 +1,7 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
 using KvStore.Grpc;
+using KvStore.Primitives;
 
 namespace KvStore.PeerTransport;
 
@@ -93,10 +93,10 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
             return;
         var former = _buffer;
         if (wanted > former.Length)
-            _buffer = ArrayPool<byte>.Shared.Rent(wanted);
+            _buffer = LargeArrays.Pool.Rent(wanted);
         former.AsSpan(_start, arrived).CopyTo(_buffer);
         if (former != _buffer && former.Length > 0)
-            ArrayPool<byte>.Shared.Return(former);
+            LargeArrays.Pool.Return(former);
         (_start, _end) = (0, arrived);
     }
 
@@ -104,7 +104,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     private bool Release()
     {
         if (_buffer.Length > 0)
-            ArrayPool<byte>.Shared.Return(_buffer);
+            LargeArrays.Pool.Return(_buffer);
         _buffer = [];
         return false;
     }

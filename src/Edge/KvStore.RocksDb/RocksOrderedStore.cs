@@ -38,6 +38,8 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly FlushOptionsHandle _flushOptions = new();
     private readonly CompactOptionsHandle _mergeOptions = new();
     private readonly Lock _merge = new();
+    private TableSizes _tables;
+    private long _bytesSinceResize;
     private bool _isMerging;
     private bool _isClosed;
 
@@ -77,6 +79,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         {
             using var native = new WriteBatchHandle(batch.Encoded());
             _database.Write(_writeOptions, native);
+            Resize(batch.Length);
         }
 
         _options.Written?.Invoke(Stopwatch.GetElapsedTime(started));
@@ -171,6 +174,23 @@ public sealed class RocksOrderedStore : IOrderedStore
         _database.Merge(_mergeOptions);
     }
 
+    /// <summary>Looks at the size of the files once for each memory table that is written.</summary>
+    private void Resize(int writtenBytes)
+    {
+        _bytesSinceResize += writtenBytes;
+        if (_bytesSinceResize < _tables.WriteBufferBytes)
+            return;
+        _bytesSinceResize = 0;
+        var fileBytes = _database.Property("rocksdb.live-sst-files-size\0"u8);
+        _options.SharedCache?.GrowFor(fileBytes);
+        var wanted = TableSizes.For(fileBytes, _options);
+        // A change delays this write by some syncs. So a store that is compacted regularly must not change with each compaction.
+        if (wanted.TableFileBytes <= _tables.TableFileBytes && wanted.TableFileBytes > _tables.TableFileBytes / 4)
+            return;
+        _tables = wanted;
+        wanted.ApplyTo(_database);
+    }
+
     private void BeginMerging()
     {
         _database.SetOption("disable_auto_compactions\0"u8, "false\0"u8);
@@ -179,9 +199,13 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private static RocksOrderedStore Open(string directory, RocksStoreOptions options, RocksCompression compression)
     {
-        using var native = OpenOptions.Create(options, compression);
+        var fileBytes = new DirectoryInfo(directory).EnumerateFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
+        var tables = TableSizes.For(fileBytes, options);
+        options.SharedCache?.GrowFor(fileBytes);
+        var sized = options with { WriteBufferBytes = tables.WriteBufferBytes, TableFileBytes = tables.TableFileBytes };
+        using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(native, Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count());
-        return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options);
+        return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options) { _tables = tables };
     }
 
     // RocksDB checks this before it changes any file (db/column_family.cc, CheckCompressionSupported).
@@ -189,7 +213,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         options.Compression != RocksCompression.None && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
 }
 
-/// <summary>Opens and removes RocksDB stores with the same options. Each store has its own block cache.</summary>
+/// <summary>Opens and removes RocksDB stores with the same options.</summary>
 public sealed class RocksOrderedStoreProvider : IOrderedStoreProvider
 {
     private readonly RocksStoreOptions _options;

@@ -12,6 +12,12 @@ public sealed record RocksStoreOptions
     public long WriteBufferBytes { get; init; } = 64L << 20;
 
     /// <summary>
+    /// If set, memory tables and files begin with this size. They grow with the store, up to <see cref="WriteBufferBytes"/> and
+    /// <see cref="TableFileBytes"/>.
+    /// </summary>
+    public long? FirstTableBytes { get; init; }
+
+    /// <summary>
     /// Maximum number of memory tables, including the current one. With three, writes wait only if a flush takes longer than filling two
     /// tables.
     /// </summary>
@@ -19,6 +25,9 @@ public sealed record RocksStoreOptions
 
     /// <summary>Memory for uncompressed blocks, indexes and filters, in bytes. The operating system's page cache holds further data.</summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
+
+    /// <summary>If set, the store uses this cache instead of one of its own with <see cref="BlockCacheBytes"/>.</summary>
+    public BlockCache? SharedCache { get; init; }
 
     /// <summary>
     /// Size of a table block in bytes before compression. A point read decompresses one block. 8 KiB contain about 25 records of 256 bytes.

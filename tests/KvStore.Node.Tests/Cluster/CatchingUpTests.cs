@@ -17,6 +17,65 @@ public sealed class CatchingUpTests
         late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
     }
 
+    /// <summary>The member loses its power in the middle, so appends are lost, too.</summary>
+    [Theory]
+    [InlineData(1, 4096)]
+    [InlineData(7, 4096)]
+    [InlineData(300, 1 << 20)]
+    public void EntriesThatLeftTheMemory_ComeFromDisk(int chunkEntries, long segmentBytes)
+    {
+        var cluster = TestCluster.Found(3, seed: 4, options => options with
+        {
+            LogChunkEntriesMax = chunkEntries,
+            Wal = options.Wal with { SegmentBytes = segmentBytes },
+        });
+        var (leader, late) = LeaveOneBehind(cluster, puts: 700, valueBytes: 2_000);
+        late.Start();
+        cluster.Until(() => late.CurrentRevision.Value > 100, "the first entries");
+        late.LosePower();
+        cluster.AwaitOk(leader, leader.Put("last", "value"));
+        late.Start();
+        cluster.UntilConverged();
+        (late.CurrentRevision, late.Get("last")).Should().Be((leader.CurrentRevision, "value"));
+        late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
+    }
+
+    [Fact]
+    public void LogBeyondTheMemory_IsAppliedFromDiskAtTheStart()
+    {
+        var cluster = TestCluster.Found(3, seed: 5, static options => options with { Wal = options.Wal with { LoadedBytesMax = 10_000 } });
+        var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
+        var revision = leader.CurrentRevision;
+        // The second start shows that the first has not given up entries that only a memory table had.
+        for (var start = 0; start < 2; start++)
+        {
+            leader.LosePower();
+            leader.Start();
+            leader.CurrentRevision.Value.Should().BeGreaterThan(100, "these entries were applied before the lanes began");
+        }
+
+        cluster.UntilConverged();
+        leader.CurrentRevision.Should().Be(revision);
+    }
+
+    [Fact]
+    public void FollowerWithLessMemory_TakesAllThatItsLeaderAccepts()
+    {
+        var cluster = TestCluster.Found(2, seed: 6);
+        var leader = cluster.Leader();
+        var small = cluster.Members.First(member => member != leader);
+        small.BeforeStart = static (platform, options) => (platform, options with { UncommittedBytesMax = 1_000, BacklogBytesMax = 1_000 });
+        small.Kill();
+        var puts = Enumerable.Range(0, 8).Select(key => leader.Put("k" + key, new string('v', 600_000))).ToList();
+        cluster.Run(TestMember.TickInterval);
+        // A new term: the leader commits nothing before the follower has all of them.
+        leader.Kill();
+        leader.Start();
+        small.Start();
+        cluster.Until(() => small.Get("k7") is not null, "the last entry");
+        small.CurrentRevision.Value.Should().Be(1 + puts.Count);
+    }
+
     [Fact]
     public void MoreBytesThanTheLimit_AreNotKept()
     {

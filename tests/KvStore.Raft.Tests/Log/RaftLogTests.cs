@@ -5,6 +5,26 @@ namespace KvStore.Raft.Tests;
 public sealed class RaftLogTests
 {
     [Fact]
+    public void Unload_FreesAppliedEntries_AndKeepsTheirTerms()
+    {
+        var log = new RaftLog(LogIndex.Zero, Term.Zero, [], chunkEntriesMax: 4);
+        for (ulong index = 1; index <= 14; index++)
+            log.Append(new LogEntry(new Term(index < 7 ? 1UL : 2), new LogIndex(index), LogEntryKind.Command, new byte[68]));
+        log.Restore(committed: new LogIndex(13), applied: new LogIndex(11));
+
+        log.Unload(upTo: new LogIndex(5), bytesMax: 1000);
+        log.LoadedBytes.Should().Be(1000);
+        log.Unload(upTo: LogIndex.Zero, bytesMax: 0);
+        (log.LoadedBytes, log.Bytes, log.UncommittedBytes).Should().Be((600, 1400, 100));
+
+        Enumerable.Range(1, 8).Select(index => log.TermAt(new LogIndex((ulong)index))!.Value.Value).Should().Equal(1, 1, 1, 1, 1, 1, 2, 2);
+        log.UnloadedFrom(new LogIndex(6)).Should().Be((new LogIndex(8), 400L));
+        log.UnloadedFrom(new LogIndex(9)).Should().BeNull();
+        log.Compact(new LogIndex(6));
+        (log.LoadedBytes, log.Bytes).Should().Be((600, 1000));
+    }
+
+    [Fact]
     public void Log_RandomAppendsCutsAndCompactions_IsTheListItShouldBe()
     {
         var prng = new Prng(7);

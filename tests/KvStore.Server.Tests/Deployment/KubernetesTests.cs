@@ -56,7 +56,7 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         settings.Warnings.Should().BeEmpty();
         options.Name.Should().Be("kvstore-1");
         options.InitialCluster.Should().HaveCount(int.Parse(StatefulSet()["spec"]["replicas"].ToString(), CultureInfo.InvariantCulture));
-        options.Memory.Should().Be(MemoryBudget.Of(4L << 30, machineBytes: 1));
+        options.Memory.Should().Be(MemoryBudget.OfProcess(4L << 30));
         options.AdvertiseClient.Select(url => url.ToString()).Should().Equal("https://kvstore-1.kvstore-peers.prod.svc:2379");
     }
 

@@ -46,7 +46,7 @@ public sealed class NodeRun
         World = new SimulatedWorld(seed, lines);
         _sampling = new Prng(~seed);
         Plan = FaultPlan.Of(World.Chance);
-        Options = DrawOptions(World.Chance);
+        Options = WithLittleMemory(DrawOptions(World.Chance));
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
         _sick = new SickPhase(this);
@@ -285,6 +285,15 @@ public sealed class NodeRun
     }
 
     internal NodeMember AnyMember() => _active[World.Chance.Below(_active.Count)];
+
+    /// <summary>Derived from numbers that were drawn, so that known seeds keep their runs.</summary>
+    private static NodeOptions WithLittleMemory(NodeOptions drawn) => drawn.SweepVersionsMax % 2 == 0 ? drawn : drawn with
+    {
+        LogChunkEntriesMax = 1 + (drawn.SweepVersionsMax % 7),
+        LoadedLogBytesMax = drawn.SnapshotChunkBytes,
+        Wal = drawn.Wal with { LoadedBytesMax = drawn.SnapshotChunkBytes },
+        Watch = drawn.Watch with { LiveBytesMax = drawn.Watch.SliceBytesMax },
+    };
 
     private static NodeOptions DrawOptions(Prng chance) => new()
     {

@@ -9,9 +9,10 @@ internal sealed class AuditLog : IDisposable
     private readonly AuditQueue _queue;
     private readonly ILogger _logger;
 
-    public AuditLog(AuditSettings settings, string member, ILogger logger)
+    public AuditLog(AuditSettings settings, string member, MemoryBudget memory, ILogger logger)
     {
         var options = new AuditOptions { Member = member, Policy = settings.Policy, RefusesCalls = settings.RefusesCalls, Time = TimeProvider.System };
+        options = options with { QueueBytesMax = memory.BufferBytes(options.QueueBytesMax, share: 8) };
         _queue = new AuditQueue(
             options, settings.IsStandardOutput ? AuditOutput.Open(logger) : new AuditFile(settings.File, settings.Rotation, options.Time, logger));
         _logger = logger;

@@ -303,7 +303,7 @@ internal sealed record ServerOptions(Settings Settings)
     // Part of Auth.
     public static readonly ServerFlag<ulong> AuthPasswordBytesMinFlag = Users.Uint("auth-password-bytes-min", "0", "Minimum length of a new password, in bytes. Nobody can log in with an empty password, whatever the minimum.");
 
-    public static readonly ServerFlag<long> MemoryBytesFlag = Limits.Int("memory-bytes", "0", "Memory limit in bytes, at least 1 GiB: sets the heap limit and the cache sizes. 0: use what the machine or container has.");
+    public static readonly ServerFlag<long> MemoryBytesFlag = Limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");
     public required MemoryBudget Memory { get; init; }
 
     /// <summary>Warnings for the operator. The member starts in spite of them.</summary>

@@ -89,7 +89,7 @@ internal static class ServerOptionsReader
                 : progress < ProgressIntervalMin ? ProgressIntervalMin : progress,
             Tracing = TracingSettings.Read(settings),
             MeasuresCalls = ReadMeasuresCalls(settings),
-            Top = TopSettings.Read(settings),
+            Top = TopSettings.Read(settings, MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag))),
             ClientTls = clientTls,
             PeerTls = peerTls,
             PeerClientTls = settings.HasValue(PeerClientCertFileFlag)
@@ -106,7 +106,7 @@ internal static class ServerOptionsReader
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
             Audit = AuditSettings.Read(settings, logOutputs),
-            Memory = MemoryBudget.Of(settings.Get(MemoryBytesFlag), GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
+            Memory = MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag)),
         };
     }
 

@@ -13,7 +13,7 @@ internal static class TopSettings
     /// <summary>A report on a full buffer of this size takes about a second.</summary>
     private const int BufferBytesMax = 256 << 20;
 
-    public static TopOptions Read(Settings settings)
+    public static TopOptions Read(Settings settings, MemoryBudget memory)
     {
         var (bytes, depth, delimiter) = (settings.Get(TopBufferBytesFlag), settings.Get(MetricsPrefixDepthFlag), settings.Get(MetricsPrefixDelimiterFlag));
         if (bytes is not (0 or (>= BufferBytesMin and <= BufferBytesMax)))
@@ -22,6 +22,7 @@ internal static class TopSettings
             throw settings.Invalid(MetricsPrefixDepthFlag, $"must be 0 to {TopOptions.DepthMax}");
         if (Encoding.UTF8.GetByteCount(delimiter) is 0 or > TopOptions.DelimiterBytesMax)
             throw settings.Invalid(MetricsPrefixDelimiterFlag, $"must have 1 to {TopOptions.DelimiterBytesMax} bytes");
-        return new TopOptions { BufferBytes = (int)bytes, MetricsDepth = (int)depth, MetricsDelimiter = delimiter };
+        var bufferBytes = settings.IsSet(TopBufferBytesFlag) ? (int)bytes : memory.BufferBytes((int)bytes, share: 32);
+        return new TopOptions { BufferBytes = bufferBytes, MetricsDepth = (int)depth, MetricsDelimiter = delimiter };
     }
 }

@@ -27,21 +27,25 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
+    private readonly ClientMemory _memory;
     private readonly GrpcMiddleware _middleware;
     private readonly HttpEndpoints _http;
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
 
-    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, EtcdServices services, KvNode node, HistoryGate gate, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
+    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, MemberMemory memory, EtcdServices services, KvNode node, HistoryGate gate, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
     {
         _options = options;
         _logger = logger;
         _sockets = sockets;
         _descriptors = descriptors;
+        _memory = memory.Clients;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
         var middleware = new GrpcMiddlewareOptions
         {
             ReceiveBytesMax = options.RequestBytesMax + NodeSetup.ReceiveSlackBytes,
+            Answers = memory.Answers,
+            Requests = memory.Requests,
             Stopping = stopping,
             Admit = call =>
             {
@@ -106,8 +110,10 @@ internal sealed class ClientListeners : IAsyncDisposable
     /// <summary>Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).</summary>
     private async Task ListenAsync(IReadOnlyList<ServerUrl> endpoints, string flag, Action<IApplicationBuilder> pipeline)
     {
-        var limits = new GrpcKestrelOptions
+        var limits = _options.Memory.Limit(new GrpcKestrelOptions()) with
         {
+            // Probes and scrapes must arrive when clients have used up their memory. Their few connections have a limit of their own.
+            Memory = flag == MetricsUrls ? null : _memory,
             // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with plain HTTP requests.
             ClientPingTimeMin = flag == ClientUrls ? _options.ClientPingTimeMin : null,
             KeepAliveInterval = _options.KeepAliveInterval,

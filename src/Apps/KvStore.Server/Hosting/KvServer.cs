@@ -46,6 +46,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly AuthSetup _auth;
     private readonly ListenSockets _sockets;
     private readonly DescriptorBudget _descriptors;
+    private readonly MemberMemory _memory;
     private readonly QuorumLog _quorum;
     private readonly StallLog _stalls;
     private readonly StartProbes _probes;
@@ -75,8 +76,9 @@ internal sealed class KvServer : IAsyncDisposable
         _descriptors = DescriptorBudget.Of(logger);
         _probes = new StartProbes(options, _sockets, _descriptors, logger);
         _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
+        _metrics.Memory = _memory = new MemberMemory(options.Memory, logger);
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
-        _apiOptions = new ApiOptions
+        _apiOptions = options.Memory.Limit(new ApiOptions
         {
             Time = TimeProvider.System,
             EtcdVersion = HelpText.ApiVersion,
@@ -89,7 +91,7 @@ internal sealed class KvServer : IAsyncDisposable
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),
             SweepInterval = Timeout.InfiniteTimeSpan,
-        };
+        });
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
         _stalls = new StallLog(logger);
@@ -98,6 +100,8 @@ internal sealed class KvServer : IAsyncDisposable
 
     /// <summary>Completes if the member has fetched a store that is to replace its own. It must be stopped for that.</summary>
     public Task<StoreRepair> Repair => _repair.Task;
+
+    private RocksStoreOptions Store => _options.Memory.Store(_memory.Cache) with { OpenFilesMax = _descriptors.StoreFiles };
 
     public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, bool wasRepaired, CancellationToken stop)
     {
@@ -173,7 +177,7 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
-        _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _logger) : null;
+        _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _options.Memory, _logger) : null;
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
@@ -184,13 +188,14 @@ internal sealed class KvServer : IAsyncDisposable
         if (_takeover is not null)
             await ConvertAsync(_takeover, stop).ConfigureAwait(false);
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, _descriptors.StoreFiles, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
+        _node = await NodeSetup.StartAsync(_options, Store, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
 
         _gate = NodeSetup.OpenGate(_options, _node, _logger);
-        _network = new PeerNetwork(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self) with { Gate = _gate }, PeerObservers());
+        var peerOptions = _options.Memory.Limit(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self));
+        _network = new PeerNetwork(peerOptions with { Gate = _gate }, PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
@@ -207,7 +212,7 @@ internal sealed class KvServer : IAsyncDisposable
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
-        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
+        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _memory, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
         await _probes.DisposeAsync().ConfigureAwait(false);
         await _clientListeners.ShowMetricsAsync().ConfigureAwait(false);
         var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
@@ -216,7 +221,7 @@ internal sealed class KvServer : IAsyncDisposable
             await maintenance.CheckAsync(stop).ConfigureAwait(false);
         maintenance.Start(_stopping.Token);
         _auth.Start(_stopping.Token);
-        _ = new MemoryTrimmer(_descriptors.Clients, _logger).RunAsync(_stopping.Token);
+        _ = new MemoryTrimmer(_descriptors.Clients, _memory, _logger).RunAsync(_stopping.Token);
         _serving = ServeWhenReadyAsync(_node, _services, _clientListeners);
         _ = WatchForTheEndAsync(_node);
         if (isUncompared)
@@ -245,7 +250,7 @@ internal sealed class KvServer : IAsyncDisposable
     private async Task ConvertAsync(Takeover takeover, CancellationToken stop)
     {
         await _probes.StartAsync().ConfigureAwait(false);
-        var stores = new RocksOrderedStoreProvider(NodeSetup.Store(_options.Memory, _descriptors.StoreFiles));
+        var stores = new RocksOrderedStoreProvider(Store);
         await _probes.DuringAsync(takeover.ConvertAsync(stores, stop)).ConfigureAwait(false);
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }
@@ -379,6 +384,7 @@ internal sealed class KvServer : IAsyncDisposable
         _quorum.OnTick(now, _node.Status);
         _stalls.OnTick(now, _node.Stall);
         _corruptLeader!.OnTick();
+        _memory.OnTick(now, _services!);
         // As a group, because the thread of a single command may have to wait for the disk.
         if (_gate!.OnTick(now) is { } command)
             _node.TryPropose([new Proposal(RequestId.None, command)]);

@@ -46,6 +46,13 @@ internal static class Listeners
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.UnsafePreferInlineScheduling = isForPeers;
+            if (limits.Memory is not null)
+            {
+                // These buffers are not counted, so they shrink with the memory, as the window of a stream does.
+                sockets.MaxReadBufferSize = limits.StreamWindowBytes / 4;
+                sockets.MaxWriteBufferSize = Math.Min(sockets.MaxWriteBufferSize ?? long.MaxValue, limits.StreamWindowBytes / 4);
+            }
+
             sockets.CreateBoundListenSocket = address =>
             {
                 var socket = bound.Take(address);
@@ -93,13 +100,21 @@ internal static class Listeners
         var endpoint = shared[0];
         void Use(ListenOptions listen)
         {
+            if (limits.Memory is { } memory)
+                memory.Count(listen, shared.Exists(static url => url.IsTls), () => AddProtocols(listen));
+            else
+                AddProtocols(listen);
+            listen.UseLingeringClose(limits);
+        }
+
+        void AddProtocols(ListenOptions listen)
+        {
             if (shared.Find(static url => url.IsTls) is not { } secure || tls(secure) is not { } options)
                 listen.UseClearText(limits);
             else if (shared.Exists(static url => !url.IsTls))
                 listen.UseTlsOrClearText(options, limits);
             else
                 listen.UseTls(options, limits);
-            listen.UseLingeringClose(limits);
         }
 
         if (endpoint.IsUnix)

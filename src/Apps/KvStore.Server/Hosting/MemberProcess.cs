@@ -10,6 +10,7 @@ namespace KvStore.Server;
 internal static class MemberProcess
 {
     private const int ExitFailure = 1;
+    private const string MoreMemory = "raise the limit of its container or --memory-bytes to that of the other members, or higher";
 
     /// <summary>How long the process waits for its last log lines to be written. The disk may hang.</summary>
     private static readonly TimeSpan _lastLinesMax = TimeSpan.FromSeconds(2);
@@ -21,8 +22,7 @@ internal static class MemberProcess
 
     public static async Task<int> RunAsync(ServerOptions options, ProcessStop stop)
     {
-        // This must be done before anything large is allocated.
-        BoundHeap(options.Memory);
+        MemberMemory.LimitHeaps(options.Memory);
         var logger = stop.OpenLog(options);
         _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
         logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
@@ -34,7 +34,9 @@ internal static class MemberProcess
             logger.Warn("--unsafe-no-fsync: a crash of the machine can lose acknowledged writes");
 
         logger.Info("set the memory limits", ("heap-bytes-max", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes), ("block-cache-bytes", options.Memory.BlockCacheBytes),
-            ("write-buffer-bytes", options.Memory.WriteBufferBytes));
+            ("write-buffer-bytes", options.Memory.WriteBufferBytes), ("memory-bytes", options.Memory.Bytes), ("key-bytes-max", options.Memory.KeyBytes));
+        if (options.Memory.Bytes < MemoryBudget.BytesMin)
+            logger.Warn("the memory limit is below 64 MiB, so a load of clients can end this member; raise it");
 
         var ending = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var asked = stop.Asked.Register(() => ending.TrySetResult(0));
@@ -49,6 +51,11 @@ internal static class MemberProcess
             Refuse(options, logger, exception.Message);
             return ExitFailure;
         }
+        catch (Exception exception) when (exception.GetBaseException() is OutOfMemoryException)
+        {
+            Refuse(options, logger, $"its keys or its log do not fit into its memory of {options.Memory.Bytes} bytes; {MoreMemory}");
+            return ExitFailure;
+        }
     }
 
     /// <summary>
@@ -61,7 +68,12 @@ internal static class MemberProcess
         // Many threads may fail because of the same disk. Only the first one logs it.
         if (Interlocked.Exchange(ref _isEnding, 1) != 0)
             Thread.Sleep(Timeout.Infinite);
-        var message = exception is StorageException ? "the storage failed; the process is stopping" : "internal error; the process is stopping";
+        var message = exception switch
+        {
+            StorageException => "the storage failed; the process is stopping",
+            OutOfMemoryException => $"out of memory; the process is stopping: {MoreMemory}",
+            _ => "internal error; the process is stopping",
+        };
         // The operator needs only the path and the reason, not a stack trace.
         if (exception is StorageException)
             logger.Fail(null, message, ("lane", lane), ("error", exception.Message));
@@ -87,15 +99,6 @@ internal static class MemberProcess
         }
 
         (logger as IDisposable)?.Dispose();
-    }
-
-    /// <summary>Near the limit, the runtime collects more often. Above it, a call fails, and a lane ends the process.</summary>
-    private static void BoundHeap(MemoryBudget memory)
-    {
-        if (memory.HeapBytesMax is not { } bytes)
-            return;
-        AppContext.SetData("GCHeapHardLimit", (ulong)bytes);
-        GC.RefreshMemoryLimit();
     }
 
     private static async Task<int> ServeAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, ProcessStop stop)

@@ -18,13 +18,13 @@ internal static class NodeSetup
     public static int ElectionTicks(ServerOptions options) => (int)(options.ElectionTimeout / options.HeartbeatInterval);
 
     public static async Task<KvNode> StartAsync(
-        ServerOptions options, int storeFiles, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
+        ServerOptions options, RocksStoreOptions store, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
         AuditTrail? audit, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, Takeover? takeover, CancellationToken stop)
     {
         var platform = new NodePlatform
         {
             Files = new OsFileSystem(metrics.OnSynced, waitsForDisk: !options.UnsafeNoSync, metrics.OnFileWritten),
-            Stores = new RocksOrderedStoreProvider(Store(options.Memory, storeFiles) with
+            Stores = new RocksOrderedStoreProvider(store with
             {
                 ReadFailed = onReadFailed,
                 Written = metrics.OnStoreWritten,
@@ -85,16 +85,6 @@ internal static class NodeSetup
 
     private static NodeOptions Places(ServerOptions options) => TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
-    public static RocksStoreOptions Store(MemoryBudget memory, int files) => new()
-    {
-        BlockCacheBytes = memory.BlockCacheBytes,
-        WriteBufferBytes = memory.WriteBufferBytes,
-        OpenFilesMax = files,
-    };
-
-    /// <summary>An eighth of the heap is for old events that clients have not read yet. Other answers have twice as much.</summary>
-    private const int WatchHeapShare = 8;
-
     /// <summary>Logs a defragmentation with etcd's lines.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
     {
@@ -107,7 +97,7 @@ internal static class NodeSetup
 
     private static NodeOptions Options(ServerOptions options, PendingCalls calls, ITokenAssignments tokens)
     {
-        var node = Places(options);
+        var node = options.Memory.Limit(Places(options));
         return node with
         {
             Name = options.Name,
@@ -124,7 +114,6 @@ internal static class NodeSetup
             Watch = node.Watch with
             {
                 ProgressInterval = options.WatchProgressInterval,
-                PastBytesMax = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / WatchHeapShare,
                 FragmentBytes = options.RequestBytesMax + ReceiveSlackBytes,
             },
             StrictReconfigCheck = options.StrictReconfigurationCheck,

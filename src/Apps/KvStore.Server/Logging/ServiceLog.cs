@@ -19,6 +19,11 @@ internal static class ServiceLog
                 if (throttles[failure.Cause].IsToBeTold(out var failures))
                     LogUnhealthy(logger, failure, body, failures);
             },
+            OnKeysFull = (isFull, bytes) => logger.Warn(
+                isFull
+                    ? "the keys do not fit into this member's memory; raising the NOSPACE alarm: compact, delete keys, or raise the memory limit"
+                    : "the keys fit into this member's memory again; run `kvctl alarm disarm` to allow writes",
+                ("key-bytes", bytes)),
             OnDefragmentStarted = () => logger.Info("starting defragment"),
             OnSnapshotStarted = bytes => logger.Info("sending database snapshot to client", ("total-bytes", bytes)),
             OnSnapshotSent = (bytes, took) => logger.Info("successfully sent database snapshot to client", ("total-bytes", bytes), ("took", took)),

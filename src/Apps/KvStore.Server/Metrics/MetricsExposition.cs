@@ -51,6 +51,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>Set before the node starts; null without --audit-log.</summary>
     public AuditLog? Audit { get; set; }
 
+    /// <summary>Set before the node starts.</summary>
+    public MemberMemory? Memory { get; set; }
+
     /// <summary>Set when the peer transport exists.</summary>
     public PeerNetwork? Network { get; set; }
 
@@ -90,6 +93,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     private void WriteTo(PrometheusText text, EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
     {
         services.Metrics.WriteTo(text);
+        Memory?.WriteTo(text, services.Keys);
         calls.WriteTo(text, middleware);
         services.PrefixMetrics.WriteTo(text);
         foreach (var histogram in (Histogram[])[_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never])

@@ -12,6 +12,14 @@ internal sealed class IndexSlabs
     public readonly Slab<Inner> Inners = new(chunkBits: 8);
     public readonly Slab<VersionRecord> Records = new(chunkBits: 13);
     public readonly KeyBytes Keys = new();
+
+    public long UsedBytes => BytesOf(Leaves.Used, Inners.Used, Records.Used) + Keys.UsedBytes;
+
+    /// <summary>Chunks are never freed, but their space is reused.</summary>
+    public long AllocatedBytes => BytesOf(Leaves.Capacity, Inners.Capacity, Records.Capacity) + Keys.CapacityBytes;
+
+    private static long BytesOf(long leaves, long inners, long records) =>
+        (leaves * Slab<Leaf>.ItemBytes) + (inners * Slab<Inner>.ItemBytes) + (records * Slab<VersionRecord>.ItemBytes);
 }
 
 /// <summary>
@@ -25,6 +33,8 @@ internal sealed class IndexSlabs
 internal sealed class Slab<T>
     where T : struct
 {
+    public static readonly int ItemBytes = System.Runtime.InteropServices.MemoryMarshal.AsBytes(new T[1].AsSpan()).Length;
+
     private readonly int _chunkBits;
     private readonly int _chunkMask;
     private T[][] _chunks = [];

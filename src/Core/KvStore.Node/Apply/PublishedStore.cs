@@ -63,7 +63,12 @@ internal sealed class PublishedStore(OpenStore store)
     public void Publish(Applier applier)
     {
         var writer = _current.Mvcc.Writer;
-        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count) { Counts = _countsOfReplacedStores.Plus(applier.Counts) };
+        _applied = new AppliedStatus(applier.Alarms.Alarms, writer.RetainedBytes, applier.Leases.Count)
+        {
+            Counts = _countsOfReplacedStores.Plus(applier.Counts),
+            Index = writer.Memory,
+            LeaseBytes = applier.Leases.MemoryBytes,
+        };
         Announce(applier);
         _auth = applier.Auth;
         _limits = applier.Limits;

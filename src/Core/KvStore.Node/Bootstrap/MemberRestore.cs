@@ -67,6 +67,7 @@ internal sealed record MemberRestore
             var store = new OpenStore(catalog.Current, ordered, MvccStore.Open(ordered, options.Mvcc, platform.Trace));
             var applier = makeApplier(store);
             var (log, recovered) = openedLog();
+            ApplyUnloaded(log, recovered, applier, options);
             recovered = OfStore(recovered, applier.State);
             var wasForced = false;
             if (IsBlank(recovered) && applier.State.Index == LogIndex.Zero && plan.IsFounder)
@@ -175,6 +176,21 @@ internal sealed record MemberRestore
     private static bool IsBlank(WalRecovery recovered) =>
         recovered.Entries.Count == 0 && recovered.Start.Index == LogIndex.Zero && recovered.HardState == default;
 
+    /// <summary>Applies the entries that the store lacks and that did not fit into memory. They are committed, and stay in the log on disk.</summary>
+    private static void ApplyUnloaded(WriteAheadLog log, WalRecovery recovered, Applier applier, NodeOptions options)
+    {
+        var entries = new List<LogEntry>();
+        while (applier.State.Index >= recovered.Mark && applier.State.Index < recovered.Start.Index)
+        {
+            entries.Clear();
+            log.ReadSome(applier.State.Index.Next, recovered.Start.Index, entries);
+            foreach (var entry in entries)
+                applier.Apply(MembershipCodec.OrNothing(entry), default);
+            if (applier.BatchBytes >= options.ApplyBatchBytesMax || applier.State.Index == recovered.Start.Index)
+                applier.Commit();
+        }
+    }
+
     /// <summary>Removes entries that do not follow the last entry of the store.</summary>
     private static WalRecovery OfStore(WalRecovery recovered, AppliedState store)
     {
@@ -182,7 +198,7 @@ internal sealed record MemberRestore
         {
             throw new StorageException(
                 StorageFailure.Corrupt,
-                $"the store ends at entry {store.Index}, but the log starts after {recovered.Start.Index}: entries are missing; "
+                $"the store ends at entry {store.Index}, but the log starts after {recovered.Mark}: entries are missing; "
                 + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
         }
 

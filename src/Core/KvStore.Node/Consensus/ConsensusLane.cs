@@ -39,6 +39,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly Vitals _vitals;
     private readonly RenewalProbes _probes;
     private readonly HashSet<MemberId> _unreachable = [];
+    private readonly AppendRoutes _appends;
     private HardState? _unwrittenState;
     private (SnapshotMetadata Snapshot, string Path)? _offered;
     private (Term Term, bool Leads) _leadership;
@@ -65,6 +66,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
         _retention = new LogRetention(options, raft);
+        _appends = new AppendRoutes(outboxes.Log);
         _publisher = new MemberPublisher(options, _self);
     }
 
@@ -160,6 +162,11 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case ConsensusEvent.SnapshotSendFinished finished:
                 _retention.Unpin(finished.To);
                 _raft.SnapshotSendFinished(finished.To, finished.Index, finished.Delivered);
+                break;
+            case ConsensusEvent.AppendSent sent:
+                _appends.OnSent(sent.To);
+                if (sent.IsLost)
+                    _unreachable.Add(sent.To);
                 break;
             case ConsensusEvent.StoreFlushed flushed:
                 OnStoreFlushed(flushed.Index);
@@ -449,6 +456,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _trace.Emit(traced);
         if (ready.LeaderChanged)
             OnLeaderChanged();
+        for (var i = 0; i < ready.AppendsFromDisk.Count; i++)
+            _appends.SendFromDisk(ready.AppendsFromDisk[i].Append, ready.AppendsFromDisk[i].Last);
         foreach (var message in ready.MessagesNow)
             Send(message);
         ToLog(ready);
@@ -472,7 +481,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void Send(in RaftMessage message)
     {
         // Raft must learn that an append was lost, or it would continue to send the entries after it.
-        if (!_sender.Send(message) && message.Kind == RaftMessageKind.Append)
+        if (!_appends.TrySendBehind(message) && !_sender.Send(message) && message.Kind == RaftMessageKind.Append)
             _unreachable.Add(message.To);
     }
 

@@ -92,6 +92,9 @@ internal abstract record ConsensusEvent
     /// <summary>The Background lane has finished, or failed, to send a snapshot to a member.</summary>
     public sealed record SnapshotSendFinished(MemberId To, LogIndex Index, bool Delivered) : ConsensusEvent;
 
+    /// <summary>The Log lane has passed an append to the network, which may have refused it.</summary>
+    public sealed record AppendSent(MemberId To, bool IsLost) : ConsensusEvent;
+
     /// <summary>The store contains everything up to the index, and it is on disk.</summary>
     public sealed record StoreFlushed(LogIndex Index) : ConsensusEvent;
 

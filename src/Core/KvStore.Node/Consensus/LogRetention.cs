@@ -4,8 +4,8 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides how much of the log is kept: in memory for followers that were disconnected for a short time, and on disk until the
-/// store has the entries durably (N-1). Owned by the Consensus lane.
+/// Decides how much of the log is kept: for followers that were disconnected for a short time, and until the store has the
+/// entries durably (N-1). Applied entries stay in memory only while they are being sent. Owned by the Consensus lane.
 /// </summary>
 internal sealed class LogRetention(NodeOptions options, RaftCore raft)
 {
@@ -13,7 +13,7 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
     private readonly RaftCore _raft = raft;
     private readonly Dictionary<MemberId, LogIndex> _pins = [];
 
-    // The positions up to which the log was removed from memory but not from disk. It is a list, because a busy member removes
+    // The positions up to which the log was removed from raft but not from disk. It is a list, because a busy member removes
     // entries again before it learns of a flush. With only the latest position, it would wait for ever for a flush that covers it.
     // Each flush clears the covered positions, so there are at most as many as entries between two flushes
     // (NodeOptions.FlushAfterEntries), and usually about a hundred.
@@ -27,9 +27,10 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
     /// <summary>The log now starts after a snapshot, so earlier positions no longer matter.</summary>
     public void OnSnapshotInstalled() => _cuts.Clear();
 
-    /// <summary>Removes entries from memory if enough new ones were applied since the last time.</summary>
+    /// <summary>Frees the memory of entries, and removes old ones if enough new ones were applied since the last time.</summary>
     public void OnApplied()
     {
+        _raft.UnloadLog(_options.LoadedLogBytesMax);
         var applied = _raft.AppliedIndex;
         var first = _raft.FirstIndex;
         if (applied < first)

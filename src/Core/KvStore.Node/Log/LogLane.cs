@@ -42,6 +42,9 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
                     _afterSync.AddRange(append.AfterSync);
                     _mark = append.Mark;
                     break;
+                case LogMessage.SendAppend send:
+                    SendAppend(send.Message, send.Last);
+                    break;
                 case LogMessage.MarkSnapshot mark:
                     _log.MarkSnapshot(mark.Index, mark.Term, ReadOnlySpan<byte>.Empty);
                     break;
@@ -65,6 +68,21 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
         _consensus.Flush();
         _rests = _consensus.Waiting == 0;
         meter.EndBatch();
+    }
+
+    private void SendAppend(RaftMessage append, LogIndex last)
+    {
+        if (append.Entries.IsEmpty && append.Index < last)
+        {
+            var read = new List<LogEntry>();
+            while (append.Index + (ulong)read.Count < last)
+                _log.ReadSome(append.Index.Next + (ulong)read.Count, last, read);
+            var entries = read.ToArray();
+            Count(entries);
+            append = append with { Entries = entries };
+        }
+
+        _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.AppendSent(append.To, IsLost: !_sender.Send(append))));
     }
 
     private void Count(LogEntry[] entries)

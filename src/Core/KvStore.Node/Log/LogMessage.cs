@@ -9,6 +9,9 @@ internal abstract record LogMessage
     /// <summary>One Ready: write and sync it, then send the messages that depend on the sync and report the mark.</summary>
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark) : LogMessage;
 
+    /// <summary>Add the entries up to Last to an append, if it does not have them, and send it. Answer with AppendSent.</summary>
+    public sealed record SendAppend(RaftMessage Message, LogIndex Last) : LogMessage;
+
     /// <summary>A snapshot has replaced the log up to an index.</summary>
     public sealed record MarkSnapshot(LogIndex Index, Term Term) : LogMessage;
 

@@ -15,14 +15,17 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     private readonly List<WatchedRange> _stabbed = [];
     private readonly List<WatchedRange> _ranges = [];
     private long _pass;
+    private bool _isLive;
 
     public long EventsSent { get; private set; }
 
     /// <summary>The ranges of this pass. For a committed batch: all ranges with events. For a part of the history: only the requested ranges.</summary>
     public IReadOnlyList<WatchedRange> Ranges => _ranges;
 
-    public void Begin()
+    /// <param name="isLive">True for the events of a committed batch. Past events are counted by <see cref="UnsyncedWatchers"/>.</param>
+    public void Begin(bool isLive)
     {
+        _isLive = isLive;
         Check.That(_ranges.Count == 0, "the previous pass has ended");
         _pass++;
     }
@@ -61,13 +64,13 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Sends a watcher the events of its range while the stream has credit. If the credit is used up first, returns false, and
+    /// Sends a watcher the events of its range while the stream has credit. If the credit or the memory of the pass ends first, returns false, and
     /// <paramref name="unsent"/> is the first revision that was not sent.
     /// </summary>
     public bool TryDeliver(WatchedRange range, in Recipient watcher, EventSequence events, Revision headerRevision, out Revision unsent)
     {
         unsent = default;
-        var run = range.Run(events, watcher);
+        var run = range.Run(events, watcher, options.PassBytesMax);
         var position = run.FirstFrom(watcher.Next);
         while (position < run.Count)
         {
@@ -79,11 +82,20 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 
             var end = run.EndOfFrame(position, options.FrameBytesMax);
             Send(watcher, run, position, end, headerRevision);
+            if (_isLive)
+                watcher.Stream.HoldLive(run.Held);
             position = end;
         }
 
-        return true;
+        if (run.CutAt == Revision.Zero)
+            return true;
+        unsent = run.CutAt > watcher.Next ? run.CutAt : watcher.Next;
+        return false;
     }
+
+    /// <summary>True if the memory of the pass did not suffice for the first revision that a watcher needs.</summary>
+    public bool IsCutAtFirst(WatchedRange range, in Recipient watcher, EventSequence events) =>
+        range.Run(events, watcher, options.PassBytesMax) is { Count: 0 } run && run.CutAt != Revision.Zero;
 
     private void Send(in Recipient watcher, EventRun run, int from, int to, Revision headerRevision)
     {

@@ -29,9 +29,15 @@ internal sealed class EventRun
 
     public int Count => _pieces.Length;
 
+    /// <summary>The first revision that was left out, because the pass had used up its memory. Zero if the run is complete.</summary>
+    public Revision CutAt { get; private init; }
+
+    /// <summary>Counts the run while frames of it wait for clients. It does not keep the events in memory.</summary>
+    public HeldRun Held => field ??= new HeldRun(_offsets[^1] + (HeldRun.EventBytes * (Count + 1)));
+
     public static int Variant(in Recipient watcher) => ((int)watcher.Filters << 1) | (watcher.WantsPrevious ? 1 : 0);
 
-    public static EventRun Of(EventSequence events, List<int> positions, WatchFilters filters, bool withPrevious)
+    public static EventRun Of(EventSequence events, List<int> positions, WatchFilters filters, bool withPrevious, long bytesMax)
     {
         var wanted = 0;
         foreach (var position in positions)
@@ -45,6 +51,8 @@ internal sealed class EventRun
         {
             if (!Wants(events[position].Type, filters))
                 continue;
+            if (events.EncodedBytes > bytesMax)
+                return run.Before(events[position].Revision.Main, i);
             run._pieces[i] = events.Encoded(position, withPrevious);
             run._revisions[i] = events[position].Revision.Main;
             run._offsets[i + 1] = run._offsets[i] + run._pieces[i].Length;
@@ -109,6 +117,13 @@ internal sealed class EventRun
         if (_content is null || _contentFrom != from || _content.Events.Length != to - from)
             (_content, _contentFrom) = (new(headerRevision) { Events = _pieces.AsMemory(from, to - from), EventsBytes = Bytes(from, to) }, from);
         return _content;
+    }
+
+    private EventRun Before(Revision revision, int encoded)
+    {
+        while (encoded > 0 && _revisions[encoded - 1] == revision)
+            encoded--;
+        return new EventRun(_pieces[..encoded], _revisions[..encoded], _offsets[..(encoded + 1)]) { CutAt = revision };
     }
 
     private int EndOfRevision(int from)

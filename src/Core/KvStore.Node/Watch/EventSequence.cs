@@ -17,12 +17,16 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     private const int KvField = 2;
     private const int PrevKvField = 3;
     private const int TypeBytes = 2;
+    private const int EventOverheadBytes = 64;
 
     private readonly ReadOnlyMemory<byte>[] _plain = new ReadOnlyMemory<byte>[events.Length];
     private ReadOnlyMemory<byte>[]? _withPrevious;
     private ByteWriter? _previous;
 
     public int Count => events.Length;
+
+    /// <summary>The memory of the events that were encoded so far, with their places in runs.</summary>
+    public long EncodedBytes { get; private set; }
 
     public ref readonly KeyEvent this[int position] => ref events.Span[position];
 
@@ -64,7 +68,7 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
         return found;
     }
 
-    private static byte[] Encode(in KeyEvent watchEvent, ReadOnlySpan<byte> previous)
+    private byte[] Encode(in KeyEvent watchEvent, ReadOnlySpan<byte> previous)
     {
         var length = FieldBytes(watchEvent.KeyValue.Length);
         if (watchEvent.Type != KeyEventType.Put)
@@ -73,6 +77,7 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
             length += FieldBytes(previous.Length);
 
         var encoded = new byte[FieldBytes(length)];
+        EncodedBytes += encoded.Length + EventOverheadBytes;
         var rest = WriteFieldHead(encoded, EventsField, length);
         if (watchEvent.Type != KeyEventType.Put)
         {

@@ -19,6 +19,9 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
 
     public int Count { get; private set; }
 
+    /// <summary>A watcher of the last step whose next revision does not fit into memory. The lane must cancel it.</summary>
+    public WatcherState? Overwhelmed { get; private set; }
+
     /// <summary>True if a step could send events now.</summary>
     public bool CanAdvance => _ready.Count > 0 && _pastBytes < options.PastBytesMax;
 
@@ -61,6 +64,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
     public void AdvanceSlice(IWatchHistory history, Revision upTo, List<WatcherState> overtaken, out Revision compacted)
     {
         using var past = new PassHistory(history);
+        Overwhelmed = null;
         compacted = past.View.Compacted;
         Select(compacted, overtaken);
         if (_slice.Count > 0)
@@ -96,7 +100,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
 
     private void Advance(PassHistory past, Revision upTo)
     {
-        delivery.Begin();
+        delivery.Begin(isLive: false);
         var withPrevious = false;
         foreach (var watcher in _slice)
         {
@@ -104,13 +108,18 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, WatchLaneOptions 
             withPrevious |= watcher.WantsPrevious;
         }
 
-        _events.Clear();
         var next = past.View.ReadEvents(
             _slice[0].Next, upTo, options.SliceRevisionsMax, options.SliceBytesMax, withPrevious, _events);
         Check.That(next > _slice[0].Next && next <= upTo.Next, "a read of the history returns at least one revision and none after the last requested one");
         var events = _events.ToArray();
+        _events.Clear();
+        // A large revision must not hold its memory for ever.
+        _events.Capacity = Math.Min(_events.Capacity, 16 * options.SliceRevisionsMax);
         delivery.Distribute(events, includeAll: false);
         var sequence = new EventSequence(events, past);
+        // The first watcher has all the memory of the pass. The others get it in a later step.
+        if (delivery.IsCutAtFirst(_slice[0].Range, new Recipient(_slice[0]), sequence))
+            Overwhelmed = _slice[0];
         foreach (var watcher in _slice)
         {
             if (watcher.Next < next)

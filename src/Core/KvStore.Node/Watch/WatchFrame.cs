@@ -61,6 +61,9 @@ internal static class WatchHead
 
     public static ReadOnlyMemory<byte> Canceled { get; } = Encode(canceled: true);
 
+    public static ReadOnlyMemory<byte> BeyondMemory { get; } =
+        Encode(canceled: true, reason: "kvstore: the events of one revision are too large for this member's memory: list the keys again"u8);
+
     public static ReadOnlyMemory<byte> Refused(ReadOnlySpan<byte> reason) => Encode(created: true, canceled: true, reason: reason);
 
     public static ReadOnlyMemory<byte> Compacted(Revision compacted) => Encode(canceled: true, compacted: compacted);

@@ -28,6 +28,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private readonly WatchIndex _index;
     private readonly EventDelivery _delivery;
     private readonly UnsyncedWatchers _unsynced;
+    private readonly LiveEvents _live = new();
     private readonly List<WatchStream> _progressRequests = [];
     private readonly List<WatcherState> _overtaken = [];
     private readonly List<WatchStream> _over = [];
@@ -38,6 +39,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private Revision _revisionAtLastTick;
     private Instant _now;
     private int _watchers;
+    private long _watcherBytes;
     private bool _catchUpIsPosted;
     private volatile WatchStatistics _statistics = WatchStatistics.Empty;
 
@@ -159,7 +161,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         // These events were already read from history, after a gap or a snapshot.
         if (batch.After <= _revision)
             return;
-        if (batch.Before != _revision)
+        if (batch.Before != _revision || IsLiveFull())
         {
             FallBehind(batch.After);
             return;
@@ -170,12 +172,21 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             Deliver(batch.Events);
     }
 
+    private bool IsLiveFull()
+    {
+        if (_live.Bytes <= _options.LiveBytesMax)
+            return false;
+        foreach (var stream in _streams.Values)
+            stream.AskForCredit();
+        return _live.Bytes > _options.LiveBytesMax;
+    }
+
     private void Deliver(ReadOnlyMemory<KeyEvent> events)
     {
         var unsyncedBefore = _unsynced.Count;
         using var past = new PassHistory(_history);
         var sequence = new EventSequence(events, past);
-        _delivery.Begin();
+        _delivery.Begin(isLive: true);
         _delivery.Distribute(events.Span, includeAll: true);
         foreach (var range in _delivery.Ranges)
         {
@@ -233,11 +244,15 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         }
 
         _overtaken.Clear();
+        if (_unsynced.Overwhelmed is not { } overwhelmed)
+            return;
+        Remove(overwhelmed);
+        overwhelmed.Stream.Send(new WatchFrame(overwhelmed.Id, new(Revision.Zero) { Head = WatchHead.BeyondMemory }));
     }
 
     private void Open(WatchStreamId id, IWatchStreamSink sink)
     {
-        var stream = new WatchStream(id, sink, _unflushed, _unsynced, _options);
+        var stream = new WatchStream(id, sink, _unflushed, _unsynced, _live, _options);
         PlanProgress(stream);
         _streams.Add(id, stream);
     }
@@ -268,7 +283,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             Refuse(stream, current, EmptyRange);
         else if (request.WatchId != 0 && stream.Watchers.ContainsKey(request.WatchId))
             Refuse(stream, current, DuplicateId);
-        else if (_watchers >= _options.WatchersMax)
+        else if (_watchers >= _options.WatchersMax || _watcherBytes + BytesOf(range) > _options.WatcherBytesMax)
             Refuse(stream, current, TooManyWatchers);
         else
             Add(stream, request, range, current);
@@ -287,6 +302,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         stream.ProgressWatchers += watcher.WantsProgress ? 1 : 0;
         _index.Add(watcher, range);
         _watchers++;
+        _watcherBytes += BytesOf(range);
         stream.Send(new WatchFrame(watcher.Id, new(current) { Head = WatchHead.Created }));
         if (watcher.Next > _revision)
             watcher.Range.AddSynced(watcher);
@@ -318,9 +334,13 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             watcher.Range.RemoveSynced(watcher);
         else
             _unsynced.Remove(watcher);
+        _watcherBytes -= BytesOf(watcher.Range.Range);
         _index.Remove(watcher);
         _watchers--;
     }
+
+    /// <summary>As if the watcher had its range for itself.</summary>
+    private static long BytesOf(in KeyInterval range) => 600 + range.From.Length + range.To.Length;
 
     /// <summary>
     /// Answers a request for progress as soon as all watchers of the stream are synced (W3). etcd drops the request if a watcher is
@@ -379,7 +399,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             stream.AskForCredit();
             framesInFlight += stream.FramesInFlight;
             bytesInFlight += stream.BytesInFlight;
-            if (stream.StalledFor(now) >= _options.StallMax && stream.PastBytes > 0 && _unsynced.IsHeldUp)
+            var holdsOthersUp = (stream.PastBytes > 0 && _unsynced.IsHeldUp) || (stream.HoldsLive && _live.Bytes > _options.LiveBytesMax);
+            if (stream.StalledFor(now) >= _options.StallMax && holdsOthersUp)
                 stream.GiveUp();
             if (now >= stream.ProgressDue)
                 NotifyProgress(stream);

@@ -39,6 +39,21 @@ public sealed record WatchLaneOptions
     public long PastBytesMax { get; init; } = 256 << 20;
 
     /// <summary>
+    /// The maximum number of bytes of live events that wait for clients, over all streams; shared events count once. Above the limit,
+    /// watchers read new events from the store, within <see cref="PastBytesMax"/>.
+    /// </summary>
+    public long LiveBytesMax { get; init; } = 256 << 20;
+
+    /// <summary>
+    /// The maximum number of bytes of events that are encoded at once. Previous values can make them much larger than their batch. A watcher
+    /// is canceled if it needs more for a single revision.
+    /// </summary>
+    public long PassBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>The maximum memory of all watchers with their keys. Further ones are refused.</summary>
+    public long WatcherBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>
     /// A client that reads nothing for this long loses its stream if other streams wait to catch up. It can create a new watch and
     /// continue where it stopped.
     /// </summary>

@@ -7,9 +7,13 @@ namespace KvStore.Node;
 /// <param name="sink">Receives the stream's frames.</param>
 /// <param name="unflushed">The lane's list of streams with new frames since their last flush.</param>
 /// <param name="unsynced">Counts the past events that wait for the clients of all streams.</param>
+/// <param name="live">Counts the live events that wait for them.</param>
 /// <param name="options">The limits of the stream's credit.</param>
-internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, UnsyncedWatchers unsynced, WatchLaneOptions options)
+internal sealed class WatchStream(
+    WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, UnsyncedWatchers unsynced, LiveEvents live, WatchLaneOptions options)
 {
+    // Each run, with the value of BytesWritten after its frame.
+    private readonly Queue<(HeldRun Run, long End)> _live = new();
     private bool _isUnflushed;
     private bool _hasTaken = true;
     private Instant _waitsSince;
@@ -35,6 +39,8 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
 
     /// <summary>The number of bytes of past events that wait for this stream's client.</summary>
     public long PastBytes { get; private set; }
+
+    public bool HoldsLive => _live.Count > 0;
 
     /// <summary>True if the stream has ended.</summary>
     public bool IsOver { get; private set; }
@@ -114,6 +120,13 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
         PastBytes += bytes;
     }
 
+    /// <summary>Counts the run of the frame just written, until it is sent.</summary>
+    public void HoldLive(HeldRun run)
+    {
+        live.Hold(run);
+        _live.Enqueue((run, BytesWritten));
+    }
+
     /// <summary>How long the client has read nothing although frames are waiting. Call this at each tick.</summary>
     public TimeSpan StalledFor(Instant now)
     {
@@ -131,6 +144,7 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
     {
         IsOver = true;
         FreePast(PastBytes);
+        FreeLive(BytesWritten);
     }
 
     /// <summary>The next free id, starting from 0, as in etcd.</summary>
@@ -150,7 +164,14 @@ internal sealed class WatchStream(WatchStreamId id, IWatchStreamSink sink, List<
         FreePast(BytesInFlight == credit.Bytes ? PastBytes : PastBytes * credit.Bytes / Math.Max(BytesInFlight, 1));
         _framesInFlight -= credit.Frames;
         _bytesReturned += credit.Bytes;
+        FreeLive(_bytesReturned);
         Check.That(_framesInFlight >= 0 && BytesInFlight >= 0, "a stream returns at most the credit that it used");
+    }
+
+    private void FreeLive(long upTo)
+    {
+        while (_live.TryPeek(out var held) && held.End <= upTo)
+            live.Release(_live.Dequeue().Run);
     }
 
     private void FreePast(long bytes)

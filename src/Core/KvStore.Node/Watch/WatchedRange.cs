@@ -39,8 +39,8 @@ internal sealed class WatchedRange(KeyInterval range)
     }
 
     /// <summary>The found events in the form that this kind of watcher needs. Created when first needed.</summary>
-    public EventRun Run(EventSequence events, in Recipient watcher) =>
-        _runs[EventRun.Variant(watcher)] ??= EventRun.Of(events, Hits, watcher.Filters, watcher.WantsPrevious);
+    public EventRun Run(EventSequence events, in Recipient watcher, long bytesMax) =>
+        _runs[EventRun.Variant(watcher)] ??= EventRun.Of(events, Hits, watcher.Filters, watcher.WantsPrevious, bytesMax);
 
     public void AddSynced(WatcherState watcher)
     {

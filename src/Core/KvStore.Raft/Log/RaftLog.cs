@@ -2,7 +2,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>The entries after the start of the log, all in memory, and how far they are committed, handed out and applied.</summary>
+/// <summary>The entries after the start of the log, and how far they are committed, handed out and applied.</summary>
 /// <remarks>
 /// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (RAFT-3, RAFT-6 in INVARIANTS.md).
 /// Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>.
@@ -10,9 +10,15 @@ namespace KvStore.Raft;
 internal sealed class RaftLog
 {
     private readonly List<LogChunk> _chunks = [];
+    private readonly int _chunkEntriesMax;
 
-    public RaftLog(LogIndex startIndex, Term startTerm, IReadOnlyList<LogEntry> entries)
+    // The first chunks are unloaded, the others have their data.
+    private int _unloadedChunks;
+    private long _unloadedBytes;
+
+    public RaftLog(LogIndex startIndex, Term startTerm, IReadOnlyList<LogEntry> entries, int chunkEntriesMax = LogChunk.EntriesMax)
     {
+        _chunkEntriesMax = chunkEntriesMax;
         Reset(startIndex, startTerm);
         foreach (var entry in entries)
             Append(entry);
@@ -42,7 +48,13 @@ internal sealed class RaftLog
     /// <summary>The cost of the entries that are committed but not applied yet.</summary>
     public long BacklogBytes { get; private set; }
 
+    /// <summary>The cost of the entries that are not committed yet.</summary>
+    public long UncommittedBytes { get; private set; }
+
     public long Bytes { get; private set; }
+
+    /// <summary>The cost of the entries whose data is in memory.</summary>
+    public long LoadedBytes => Bytes - _unloadedBytes;
 
     public UnstableTail Tail { get; }
 
@@ -94,18 +106,20 @@ internal sealed class RaftLog
     {
         Check.That(entry.Index == LastIndex.Next, "the log has no gap");
         Check.That(entry.Term >= LastTerm, "terms never decrease along the log");
-        if (_chunks.Count == 0 || _chunks[^1].IsFull)
+        if (_chunks.Count == 0 || IsFull(_chunks[^1]))
             _chunks.Add(new LogChunk(entry.Index));
         _chunks[^1].Add(entry);
         LastIndex = entry.Index;
         LastTerm = entry.Term;
         Bytes += entry.CostBytes;
+        UncommittedBytes += entry.CostBytes;
     }
 
     /// <summary>Removes every entry after <paramref name="last"/>. Committed entries are never removed.</summary>
     public void TruncateAfter(LogIndex last)
     {
         Check.That(last >= Committed && last >= StartIndex, "a committed entry is never overwritten");
+        UncommittedBytes -= CostBytes(last, LastIndex);
         while (_chunks.Count > 0 && _chunks[^1].Last > last)
         {
             var chunk = _chunks[^1];
@@ -151,6 +165,7 @@ internal sealed class RaftLog
     public ReadOnlyMemory<LogEntry> Slice(LogIndex from, long bytesMax)
     {
         var chunk = ChunkOf(from);
+        Check.That(chunk.IsLoaded, "only entries that have their data are handed out");
         var count = 1;
         var bytes = chunk[from].CostBytes;
         for (var index = from.Next; index <= chunk.Last; index = index.Next, count++)
@@ -163,12 +178,30 @@ internal sealed class RaftLog
         return chunk.Slice(from, count);
     }
 
+    /// <summary>The last index and the cost of the chunk of an entry that is only on disk. Null if the entry is in memory.</summary>
+    public (LogIndex Last, long Bytes)? UnloadedFrom(LogIndex from) =>
+        from <= Applied && ChunkOf(from) is { IsLoaded: false } chunk ? (chunk.Last, chunk.Bytes) : null;
+
+    /// <summary>Frees the data of applied entries, the oldest first: all up to an index, and more while the rest is above a size.</summary>
+    public void Unload(LogIndex upTo, long bytesMax)
+    {
+        while (_unloadedChunks < _chunks.Count && _chunks[_unloadedChunks] is var chunk && chunk.Last <= Applied
+            && IsFull(chunk) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
+        {
+            chunk.Unload();
+            _unloadedChunks++;
+            _unloadedBytes += chunk.Bytes;
+        }
+    }
+
     public bool CommitTo(LogIndex index)
     {
         if (index <= Committed)
             return false;
         Check.That(index <= LastIndex, "the commit index is not above the last entry of the log");
-        BacklogBytes += CostBytes(Committed, index);
+        var bytes = CostBytes(Committed, index);
+        BacklogBytes += bytes;
+        UncommittedBytes -= bytes;
         Committed = index;
         return true;
     }
@@ -211,8 +244,13 @@ internal sealed class RaftLog
         StartTerm = TermAt(upTo)!.Value;
         StartIndex = upTo;
         var whole = 0;
-        while (whole < _chunks.Count && _chunks[whole].Last <= upTo)
-            Bytes -= _chunks[whole++].Bytes;
+        for (; whole < _chunks.Count && _chunks[whole].Last <= upTo; whole++)
+        {
+            Bytes -= _chunks[whole].Bytes;
+            _unloadedBytes -= whole < _unloadedChunks ? _chunks[whole].Bytes : 0;
+        }
+
+        _unloadedChunks = Math.Max(_unloadedChunks - whole, 0);
         _chunks.RemoveRange(0, whole);
     }
 
@@ -230,16 +268,20 @@ internal sealed class RaftLog
         Committed = committed;
         Applied = Applying = applied;
         BacklogBytes = CostBytes(applied, committed);
+        UncommittedBytes = CostBytes(committed, LastIndex);
     }
 
     private void Reset(LogIndex index, Term term)
     {
         _chunks.Clear();
-        Bytes = 0;
+        _unloadedChunks = 0;
+        Bytes = _unloadedBytes = UncommittedBytes = 0;
         StartIndex = LastIndex = Committed = Applying = Applied = index;
         StartTerm = LastTerm = term;
         ApplyingBytes = BacklogBytes = 0;
     }
+
+    private bool IsFull(LogChunk chunk) => chunk.IsFull || chunk.Count == _chunkEntriesMax;
 
     private long CostBytes(LogIndex after, LogIndex last)
     {

@@ -66,6 +66,9 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         _ => true,
     };
 
+    /// <summary>True if the peer must get an append now, even an empty one, because earlier ones may be lost.</summary>
+    public bool MustSend => _mustSend;
+
     public bool HasSomethingToHear(LogIndex last, LogIndex committed) =>
         _mustSend || Next <= last || CommitSent < LogIndex.Min(committed, Next.Previous);
 

@@ -10,11 +10,18 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private long _proposalBytes;
     private bool _areProposalsOfTerm;
 
+    // True from a heartbeat that committed nothing until entries are stored.
+    private bool _mayExceed;
+
     public int PendingReads => _reads.Count;
 
-    /// <summary>RAFT-20. Both causes end without further entries, as soon as the disk and the state machine catch up.</summary>
+    /// <summary>
+    /// RAFT-20. The first two causes end without further entries, as soon as the disk and the state machine catch up. The third may not:
+    /// a new leader commits nothing before its whole log is stored here.
+    /// </summary>
     private bool IsFull =>
-        core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax;
+        core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
+        || (core.Log.UncommittedBytes > core.Options.UncommittedBytesMax && !_mayExceed);
 
     public void Tick()
     {
@@ -150,6 +157,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             if (entry.Index <= log.LastIndex)
                 log.TruncateAfter(entry.Index.Previous);
             log.Append(entry);
+            _mayExceed = false;
         }
     }
 
@@ -180,7 +188,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
-            core.Log.CommitTo(message.Commit);
+            _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;
         core.Send(core.To(message.From, RaftMessageKind.HeartbeatResponse) with
         {
             Token = message.Token, Commit = core.Log.Tail.PersistedCommit, Fitness = core.Fitness, IsFull = IsFull,

@@ -29,7 +29,23 @@ internal sealed class Leader(RaftCore core) : IRole
     private LogIndex? _leavesAfter;
 
     /// <summary>The cost of the uncommitted entries.</summary>
-    public long UncommittedBytes { get; private set; }
+    public long UncommittedBytes => core.Role == RaftRole.Leader ? core.Log.UncommittedBytes : 0;
+
+    /// <summary>The last entry that was sent to all peers that follow. The others may be away for long.</summary>
+    public LogIndex SentToAll
+    {
+        get
+        {
+            var sent = core.Log.LastIndex;
+            foreach (var peer in _peers.All)
+            {
+                if (peer.Member != core.Self && peer.State == ReplicationState.Replicate)
+                    sent = LogIndex.Min(sent, peer.Next.Previous);
+            }
+
+            return sent;
+        }
+    }
 
     public MemberId Transferee { get; private set; }
 
@@ -55,9 +71,6 @@ internal sealed class Leader(RaftCore core) : IRole
         _leavesAfter = null;
         _peers.Reset(core.Membership, log.LastIndex);
         _membershipPending = log.LastIndex;
-        UncommittedBytes = 0;
-        for (var index = log.Committed.Next; index <= log.LastIndex; index = index.Next)
-            UncommittedBytes += log[index].CostBytes;
         Append(LogEntryKind.Empty, default);
         OnPersisted();
     }
@@ -182,7 +195,6 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         _reads.Abandon(core.Out.RefusedList);
         Transferee = MemberId.None;
-        UncommittedBytes = 0;
     }
 
     /// <summary>
@@ -233,7 +245,6 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         var entry = new LogEntry(core.Term, core.Log.LastIndex.Next, kind, data);
         core.Log.Append(entry);
-        UncommittedBytes += entry.CostBytes;
         if (kind == LogEntryKind.Membership)
             _membershipPending = entry.Index;
     }
@@ -302,8 +313,6 @@ internal sealed class Leader(RaftCore core) : IRole
         var reached = LogIndex.Min(_peers.QuorumMatch(), log.LastIndex);
         if (reached <= log.Committed || log.TermAt(reached) != core.Term)
             return;
-        for (var index = log.Committed.Next; index <= reached; index = index.Next)
-            UncommittedBytes -= log[index].CostBytes;
         log.CommitTo(reached);
     }
 
@@ -325,16 +334,40 @@ internal sealed class Leader(RaftCore core) : IRole
                 return;
             }
 
-            var entries = peer.Next <= log.LastIndex ? log.Slice(peer.Next, core.Options.AppendBytesMax) : default;
-            core.Send(core.To(peer.Member, RaftMessageKind.Append) with
+            var append = core.To(peer.Member, RaftMessageKind.Append) with { Index = previous, LogTerm = previousTerm, Commit = log.Committed };
+            if (log.UnloadedFrom(peer.Next) is { } unloaded)
             {
-                Index = previous, LogTerm = previousTerm, Commit = log.Committed, Entries = entries,
-            });
+                if (!TrySendFromDisk(peer, append, unloaded))
+                    return;
+                continue;
+            }
+
+            var entries = peer.Next <= log.LastIndex ? log.Slice(peer.Next, core.Options.AppendBytesMax) : default;
+            core.Send(append with { Entries = entries });
             long bytes = 0;
             foreach (ref readonly var entry in entries.Span)
                 bytes += entry.CostBytes;
             peer.Sent(previous + (ulong)entries.Length, bytes, log.Committed);
         }
+    }
+
+    /// <summary>False if the peer must answer first. A probe has no entries, because it may be repeated with every heartbeat.</summary>
+    private bool TrySendFromDisk(Progress peer, in RaftMessage append, (LogIndex Last, long Bytes) unloaded)
+    {
+        if (peer.State == ReplicationState.Replicate && peer.Inflights.Count < core.Options.AppendsFromDiskMax)
+        {
+            core.Out.FromDiskList.Add((append, unloaded.Last));
+            peer.Sent(unloaded.Last, unloaded.Bytes, append.Commit);
+            return true;
+        }
+
+        if (peer.MustSend)
+        {
+            core.Send(append);
+            peer.Sent(append.Index, 0, append.Commit);
+        }
+
+        return false;
     }
 
     private void SendCommit(Progress peer)

@@ -17,7 +17,19 @@ internal sealed class AttachedKeys
 
     public int Count => _all?.Count ?? (_only is null ? 0 : 1);
 
+    /// <summary>The memory of the keys, with their arrays and their nodes in the tree.</summary>
+    public long Bytes { get; private set; }
+
     public void Add(ReadOnlySpan<byte> key)
+    {
+        var before = Count;
+        AddCopy(key);
+        Bytes += (Count - before) * BytesOf(key);
+    }
+
+    private static long BytesOf(ReadOnlySpan<byte> key) => key.Length + 80;
+
+    private void AddCopy(ReadOnlySpan<byte> key)
     {
         var added = key.ToArray();
         NoteUnchecked(added);
@@ -40,10 +52,12 @@ internal sealed class AttachedKeys
 
     public void Remove(ReadOnlySpan<byte> key)
     {
+        var before = Count;
         if (_all is not null)
             _all.Remove(key.ToArray());
         else if (_only is not null && key.SequenceEqual(_only))
             _only = null;
+        Bytes -= (before - Count) * BytesOf(key);
     }
 
     /// <summary>

@@ -28,6 +28,7 @@ public sealed class Lessor
     private readonly LeaseQueue _expiries = new();
     private readonly LeaseQueue _checkpoints = new();
     private readonly Dictionary<LeaseId, AttachedKeys> _orphans = [];
+    private long _keyBytes;
 
     internal Lessor(LessorOptions options)
     {
@@ -217,6 +218,9 @@ public sealed class Lessor
         return found;
     }
 
+    /// <summary>The memory of the leases: 200 bytes for each in the tables and queues, which grow by doubling, and the copies of their keys.</summary>
+    public long MemoryBytes => (200L * _leases.Count) + _keyBytes;
+
     // Changes by applied entries.
 
     internal void Grant(LeaseId lease, long ttlSeconds, Instant now)
@@ -226,6 +230,7 @@ public sealed class Lessor
         slot.TtlSeconds = ttlSeconds;
         if (_orphans.Remove(lease, out var keys))
             slot.Keys = keys;
+        _keyBytes += keys?.Bytes ?? 0;
         slot.ExpiryTicks = long.MaxValue;
         if (!IsPrimary)
             return;
@@ -237,6 +242,8 @@ public sealed class Lessor
 
     internal void Remove(LeaseId lease)
     {
+        if (_leases.TryFind(lease, out var place))
+            _keyBytes -= _leases[place].Keys?.Bytes ?? 0;
         _leases.Remove(lease);
         if (_expiries.IsMostlyStale(_leases.Count))
             RebuildExpiries();
@@ -263,15 +270,23 @@ public sealed class Lessor
         Check.That(found, "a key is attached only to an existing lease");
         ref var slot = ref _leases[place];
         slot.Keys ??= new AttachedKeys();
+        _keyBytes -= slot.Keys.Bytes;
         slot.Keys.Add(key);
+        _keyBytes += slot.Keys.Bytes;
     }
 
     internal void Detach(LeaseId lease, ReadOnlySpan<byte> key)
     {
-        if (_leases.TryFind(lease, out var place))
-            _leases[place].Keys?.Remove(key);
+        if (_leases.TryFind(lease, out var place) && _leases[place].Keys is { } attached)
+        {
+            _keyBytes -= attached.Bytes;
+            attached.Remove(key);
+            _keyBytes += attached.Bytes;
+        }
         else if (_orphans.TryGetValue(lease, out var keys))
+        {
             keys.Remove(key);
+        }
     }
 
     /// <summary>Remembers a stored key whose lease does not exist here. It is attached if the lease is granted later.</summary>

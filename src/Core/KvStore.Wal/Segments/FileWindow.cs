@@ -8,18 +8,18 @@ namespace KvStore.Wal;
 /// </summary>
 internal sealed class FileWindow
 {
-    private const int ChunkBytes = 1 << 20;
+    public const int ChunkBytes = 1 << 20;
 
     private readonly IFile _file;
     private byte[] _buffer;
     private long _start;
     private int _count;
 
-    public FileWindow(IFile file)
+    public FileWindow(IFile file, int bytes = ChunkBytes)
     {
         _file = file;
         Length = file.Length;
-        _buffer = new byte[(int)Math.Min(ChunkBytes, Length)];
+        _buffer = new byte[(int)Math.Min(bytes, Length)];
     }
 
     public long Length { get; }

@@ -55,6 +55,8 @@ internal sealed class LogDirectory
 
     public IFile Open(SegmentName name) => _fileSystem.Open(PathOf(name));
 
+    public IFile OpenForReading(SegmentName name) => _fileSystem.OpenForReading(PathOf(name));
+
     /// <summary>Creates a segment with its head. The file and its name are durable when this returns (D5).</summary>
     public IFile Begin(SegmentName name, long length, ReadOnlySpan<byte> head)
     {

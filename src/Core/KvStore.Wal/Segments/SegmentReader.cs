@@ -14,16 +14,16 @@ internal sealed class SegmentReader
     private long _current;
     private bool _atFirst = true;
 
-    public SegmentReader(IFile file, ulong sequence)
+    public SegmentReader(IFile file, ulong sequence, int windowBytes = FileWindow.ChunkBytes)
     {
-        _window = new FileWindow(file);
+        _window = new FileWindow(file, windowBytes);
         _sequence = sequence;
     }
 
     public long FileLength => _window.Length;
 
-    /// <summary>The offset of the next record. After the last record, the end of the log in this segment.</summary>
-    public long NextOffset { get; private set; }
+    /// <summary>The offset of the next record. After the last record, the end of the log in this segment. Set it only to begin at a record.</summary>
+    public long NextOffset { get; set; }
 
     /// <summary>The offset of the current record.</summary>
     public long CurrentOffset => _current;

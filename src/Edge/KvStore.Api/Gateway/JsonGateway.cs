@@ -22,6 +22,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// <summary>base64 needs a third more space than the bytes; the rest allows for names, blanks and escapes.</summary>
     private const int BodyBytesPerMessageByte = 2;
 
+    /// <summary>The pipes and tasks between a stream and its call in memory.</summary>
+    private const int StreamBytes = 32 << 10;
+
     private static readonly GrpcStatus NotFound = new(StatusCode.NotFound, "Not Found");
     private static readonly GrpcStatus MethodNotAllowed = new(StatusCode.Unimplemented, "Method Not Allowed");
 
@@ -48,6 +51,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
             return;
         }
 
+        var memory = ConnectionMemory.Of(http);
+        var callBytes = method.IsServerStreaming ? StreamBytes : 0;
+        memory?.Add(callBytes);
         try
         {
             LiftBodyLimits(http);
@@ -61,12 +67,16 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         {
             // The client is gone, and the call ended with its request.
         }
+        finally
+        {
+            memory?.Add(-callBytes);
+        }
     }
 
     private async Task CallAsync(HttpContext http, MethodDescriptor method, PipeReader body)
     {
         var (metadata, timeout) = (GatewayHeaders.Metadata(http.Request.Headers), GatewayHeaders.Timeout(http.Request.Headers));
-        var values = new JsonObjectReader(body, _bodyBytesMax);
+        using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http) };
         // A single request is read before the call begins, so an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
         if (!method.IsClientStreaming && await values.NextAsync(http.RequestAborted).ConfigureAwait(false) is { } json)
@@ -79,6 +89,25 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
             else
                 await StreamAsync(http, method, channel, values, request).ConfigureAwait(false);
         }
+    }
+
+    private Func<CancellationToken, ValueTask<HeldRequest>>? HoldFor(HttpContext http)
+    {
+        if (middleware.Options.Requests is not { } budget || ConnectionMemory.Of(http) is null)
+            return null;
+        // The text and its copies come on top of those of the call.
+        var bytes = Math.Min(http.Request.ContentLength ?? _bodyBytesMax, _bodyBytesMax) * 3 / 2;
+        return async cancellationToken =>
+        {
+            try
+            {
+                return await budget.TakeAsync(http, Math.Min(bytes, budget.RequestBytesMax), cancellationToken).ConfigureAwait(false);
+            }
+            catch (GrpcException refused)
+            {
+                throw new GatewayException(refused.Status.Code, refused.Status.Message);
+            }
+        };
     }
 
     /// <summary>
@@ -214,9 +243,19 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// </summary>
     private static async ValueTask<bool> TrySendAsync(HttpContext http, ByteWriter line)
     {
-        var sent = await http.Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
-        line.Release();
-        return !sent.IsCompleted;
+        // Until the client has read it, the line is also in the connection's buffers, and the next message in the call's.
+        var (memory, bytes) = (ConnectionMemory.Of(http), 3L * line.WrittenCount);
+        memory?.Add(bytes);
+        try
+        {
+            var sent = await http.Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
+            line.Release();
+            return !sent.IsCompleted;
+        }
+        finally
+        {
+            memory?.Add(-bytes);
+        }
     }
 
     private static void BeginAnswer(HttpContext http)

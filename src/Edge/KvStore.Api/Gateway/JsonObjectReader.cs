@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using KvStore.Grpc;
+using KvStore.Grpc.Server;
 
 namespace KvStore.Api;
 
@@ -8,7 +9,7 @@ namespace KvStore.Api;
 /// Reads the JSON objects of a request body one after another: one for a unary call, any number for a stream. It finds only the end of each
 /// object; <see cref="JsonRequest"/> checks the content. As in etcd, text after the last object that is read is ignored.
 /// </summary>
-internal sealed class JsonObjectReader(PipeReader body, int bytesMax)
+internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposable
 {
     private const string Truncated = "unexpected EOF";
 
@@ -16,10 +17,15 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax)
     private long _scanned;
     private int _depth;
     private bool _isInString;
+    private HeldRequest? _held;
+
+    /// <summary>Waits until there is memory for a large object. Null: no limit.</summary>
+    public Func<CancellationToken, ValueTask<HeldRequest>>? Hold { get; init; }
 
     /// <summary>A copy of the next object; null at the end of the body.</summary>
     public async ValueTask<byte[]?> NextAsync(CancellationToken cancellationToken)
     {
+        Dispose();
         while (true)
         {
             var result = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
@@ -32,12 +38,26 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax)
             body.AdvanceTo(buffer.Start, value is not null ? buffer.Start : buffer.End);
             if (refusal is not null)
                 throw refusal;
+            var arrived = value?.Length ?? _scanned;
+            if (arrived > RequestBudget.SmallBytes && Hold is not null)
+                (_held ??= await Hold(cancellationToken).ConfigureAwait(false)).OnArriving(arrived);
             if (value is not null)
+            {
+                _held?.OnArrived();
                 return value;
+            }
+
             if (!result.IsCompleted)
                 continue;
             return buffer.IsEmpty ? null : throw new GatewayException(StatusCode.InvalidArgument, Truncated);
         }
+    }
+
+    /// <summary>Gives back the memory of the last object.</summary>
+    public void Dispose()
+    {
+        _held?.Dispose();
+        _held = null;
     }
 
     /// <summary>Skips leading blanks and takes the next object if it is complete.</summary>

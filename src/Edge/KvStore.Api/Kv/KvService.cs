@@ -15,6 +15,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     private readonly ByteWriterPool _bodies = new();
     private readonly DiskTurns _disk = new(options);
     private readonly ReadAuthorizer _reads = new(node, calls.Identity);
+    private readonly int _chunkBytes = Math.Min(options.RequestBytesMax, options.Memory.ChunkBytesMax);
 
     /// <summary>As the generated BindService, but messages stay encoded.</summary>
     public ServerServiceDefinition Bind()
@@ -53,7 +54,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     /// </summary>
     private async ValueTask<EtcdError?> HoldChunksAsync(GrpcCall call)
     {
-        var bytes = 2L * options.RequestBytesMax;
+        var bytes = (long)_chunkBytes + options.RequestBytesMax;
         return call.CanHoldAnswer(bytes) || await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false) ? null : EtcdErrors.TooManyRequests;
     }
 
@@ -70,7 +71,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             while (!stream.IsFinished)
             {
                 chunk.Clear();
-                var refused = await _disk.TakeAsync(call).ConfigureAwait(false) ? NextChunk(stream, chunk) : EtcdErrors.Timeout;
+                var refused = await NextChunkAsync(call, stream, chunk).ConfigureAwait(false);
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or roles changed.
                 (refused ?? await _reads.StillPermitsAsync(call, authorization, ReadKind.Range, request).ConfigureAwait(false)).ThrowIfRefused();
@@ -102,7 +103,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
     {
         if (!DeleteRangeFields.TryRead(request.Bytes.Span, out var delete))
             return Refuse(context, EtcdErrors.MalformedRequest);
-        var refused = RequestValidator.Check(delete);
+        var refused = RequestValidator.Check(delete) ?? quota.Keys.Refusal(delete);
         return refused is null ? ProposeAsync(CommandKind.DeleteRange, request.Bytes, AnswerSize.HasPairs(delete), context) : Refuse(context, refused);
     }
 
@@ -115,6 +116,8 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             return Refuse(context, refused);
         if (TxnClassification.IsReadOnly(txn))
             return ReadAsync(ReadKind.Txn, request.Bytes, TxnClassification.IsSerializable(txn), context);
+        if (quota.Keys.Refusal(txn) is { } tooLarge)
+            return Refuse(context, tooLarge);
         return quota.Allows(Quota.CostOf(txn)) ? ProposeAsync(CommandKind.Txn, request.Bytes, AnswerSize.HasPairs(txn), context) : RefuseForQuotaAsync(context);
     }
 
@@ -154,27 +157,42 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         var body = _bodies.Rent();
         EtcdError? error;
         Revision revision;
+        LargeRange? large;
+        var bytesMax = Math.Min(options.Memory.UnreservedResponseBytes, options.ResponseBytesMax);
         while (true)
         {
             var authorization = await _reads.PermitAsync(call, kind, request).ConfigureAwait(false);
             body.Clear();
             (error, revision) = authorization.Error is not null ? (authorization.Error, Revision.Zero)
-                : _disk.TryTake() ? EvaluateInTurn(kind, request, body)
-                : await EvaluateWithoutTurnAsync(call, kind, request, body).ConfigureAwait(false);
+                : _disk.TryTake() ? EvaluateInTurn(kind, request, body, bytesMax)
+                : await EvaluateWithoutTurnAsync(call, kind, request, body, bytesMax).ConfigureAwait(false);
+            var needsMore = error == EtcdErrors.ResponseTooLarge && bytesMax < options.ResponseBytesMax;
+            large = needsMore && kind == ReadKind.Range ? LargeRangeOf(call, request) : null;
+            if (needsMore)
+                (error, bytesMax) = NextAttempt(call, ref large, bytesMax);
             if (_reads.IsOutdated(authorization))
                 error ??= EtcdErrors.AuthOldRevision;
             if (error is null && !_reads.IsCurrent(authorization))
                 continue;
-            if (error is not null || call.CanHoldAnswer(body.WrittenCount))
+            if (error is not null || (!needsMore && call.CanHoldAnswer(body.WrittenCount)))
                 break;
 
-            // Other answers still fill the memory. Drop this one, wait for memory, and read again.
-            var bytes = body.WrittenCount;
+            // The answer needs more memory than it has, or other answers still fill it. Drop this one, wait for memory, and read again.
+            var bytes = large?.HeldBytes ?? (needsMore ? bytesMax : body.WrittenCount);
             _bodies.Return(body);
+            call.DropAnswer();
             error = await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false) ? null : EtcdErrors.TooManyRequests;
             body = _bodies.Rent();
-            if (error is not null)
+            if (error is not null || large is not null)
                 break;
+        }
+
+        if (error is null && large is not null)
+        {
+            _bodies.Return(body);
+            options.Audit?.OnRead(call, large.Revision);
+            large.Head = headers.Encoded(large.Revision);
+            return large;
         }
 
         if (error is null && kind == ReadKind.Txn)
@@ -189,6 +207,24 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return context.Refuse(error);
     }
 
+    /// <summary>
+    /// Decides how to go on after a response was larger than <paramref name="tried"/>: with a higher limit, with an error, or by sending
+    /// <paramref name="large"/>, which is otherwise set to null.
+    /// </summary>
+    private (EtcdError? Error, int BytesMax) NextAttempt(GrpcCall call, ref LargeRange? large, int tried)
+    {
+        // The JSON gateway needs several copies.
+        var builtMax = Math.Min(options.ResponseBytesMax, options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2));
+        if (large is null)
+            return tried < builtMax ? (null, (int)Math.Min(4L * tried, builtMax)) : (KvStoreErrors.ResponseBeyondMemory, tried);
+        // The keys may grow before the next attempt.
+        var needed = Math.Max(large.RestBytes, tried) * 9 / 8;
+        if (needed > builtMax)
+            return (null, tried);
+        large = null;
+        return (null, (int)needed);
+    }
+
     private EncodedAnswer Answer(GrpcCall call, CommandKind kind, in Reply reply)
     {
         if (kind == CommandKind.Txn)
@@ -196,11 +232,11 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         return headers.Answer(reply.Revision, reply.Body);
     }
 
-    private (EtcdError? Error, Revision Revision) EvaluateInTurn(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
+    private (EtcdError? Error, Revision Revision) EvaluateInTurn(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body, int bytesMax)
     {
         try
         {
-            return Evaluate(kind, request, body, mayUseDisk: true);
+            return Evaluate(kind, request, body, bytesMax, mayUseDisk: true);
         }
         finally
         {
@@ -210,22 +246,22 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
 
     /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
     private async ValueTask<(EtcdError? Error, Revision Revision)> EvaluateWithoutTurnAsync(
-        GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body)
+        GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body, int bytesMax)
     {
         try
         {
-            return Evaluate(kind, request, body, mayUseDisk: false);
+            return Evaluate(kind, request, body, bytesMax, mayUseDisk: false);
         }
         catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
         {
             body.Release();
         }
 
-        return await _disk.TakeAsync(call).ConfigureAwait(false) ? EvaluateInTurn(kind, request, body) : (EtcdErrors.Timeout, Revision.Zero);
+        return await _disk.TakeAsync(call).ConfigureAwait(false) ? EvaluateInTurn(kind, request, body, bytesMax) : (EtcdErrors.Timeout, Revision.Zero);
     }
 
     /// <summary>Closes the view before the answer is sent, so that a slow client does not keep old data in the store.</summary>
-    private (EtcdError? Error, Revision Revision) Evaluate(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body, bool mayUseDisk)
+    private (EtcdError? Error, Revision Revision) Evaluate(ReadKind kind, ReadOnlyMemory<byte> request, ByteWriter body, int bytesMax, bool mayUseDisk)
     {
         using var view = node.OpenView();
         if (!mayUseDisk)
@@ -233,12 +269,24 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         var reads = 1;
         var error = RefusalAsCorrupt() ?? kind switch
         {
-            ReadKind.Range when RangeFields.TryRead(request.Span, out var range) => RangeEvaluator.Evaluate(view, range, body, options.ResponseBytesMax),
-            ReadKind.Txn when TxnFields.TryRead(request.Span, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, options.ResponseBytesMax, out reads),
+            ReadKind.Range when RangeFields.TryRead(request.Span, out var range) => RangeEvaluator.Evaluate(view, range, body, bytesMax),
+            ReadKind.Txn when TxnFields.TryRead(request.Span, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, bytesMax, out reads),
             _ => EtcdErrors.MalformedRequest,
         };
         measures.OnRead(reads);
         return (error, view.Current);
+    }
+
+    private async ValueTask<EtcdError?> NextChunkAsync(GrpcCall call, RangeStream stream, ByteWriter chunk) =>
+        await _disk.TakeAsync(call).ConfigureAwait(false) ? NextChunk(stream, chunk) : EtcdErrors.Timeout;
+
+    /// <summary>Null for a call in memory, whose caller collects the whole response.</summary>
+    private LargeRange? LargeRangeOf(GrpcCall call, ReadOnlyMemory<byte> request)
+    {
+        if (call.Origin != call.Http)
+            return null;
+        using var view = node.OpenView();
+        return LargeRange.Of(request.Span, view, options.ResponseBytesMax, (stream, chunk) => NextChunkAsync(call, stream, chunk));
     }
 
     /// <summary>Reads a chunk, and ends the caller's turn at the disk.</summary>
@@ -277,7 +325,7 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
         if (RequestValidator.CheckStream(range) is { } error)
             return error;
         isSerializable = range.Serializable;
-        stream = new RangeStream(range, options.RequestBytesMax);
+        stream = new RangeStream(range, _chunkBytes);
         return null;
     }
 

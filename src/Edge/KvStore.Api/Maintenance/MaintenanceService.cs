@@ -43,6 +43,8 @@ internal sealed class MaintenanceService(
             response.Errors.Add(EtcdErrors.NoLeader.Text);
         if (obstacles.Current is { } obstacle)
             response.Errors.Add(KvStoreErrors.StalledPrefix + obstacle);
+        if (quota.Keys.IsFull)
+            response.Errors.Add(KvStoreErrors.KeysBeyondMemory);
         // The format of Go's AlarmMember: a member ID of 0 is left out, and the text ends with a space.
         response.Errors.Add(node.Applied.Alarms.Select(alarm => $"{(alarm.Member.Value == 0 ? "" : $"memberID:{alarm.Member.Value} ")}alarm:{AlarmNames.Of(alarm.Kind)} "));
         return response;

@@ -18,4 +18,9 @@ public readonly struct CallStart
     internal TimeSpan? Timeout { get; init; }
 
     internal bool IsNested { get; init; }
+
+    internal ConnectionMemory? Memory { get; init; }
+
+    /// <summary>The lengths of all names and values of the headers.</summary>
+    internal int HeaderBytes { get; init; }
 }

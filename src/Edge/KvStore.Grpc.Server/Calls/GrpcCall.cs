@@ -41,6 +41,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         Entry = start.Entry;
         Timeout = start.Timeout;
         IsNested = start.IsNested;
+        Memory = start.Memory;
+        HeaderBytes = start.HeaderBytes;
         _arrived = start.Middleware.Options.Time.GetTimestamp();
     }
 
@@ -121,6 +123,13 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     internal IHeaderDictionary Headers { get; }
 
+    internal int HeaderBytes { get; }
+
+    internal ConnectionMemory? Memory { get; }
+
+    /// <summary>For a stream in memory, the connection of the client that caused it; otherwise null.</summary>
+    internal ConnectionMemory? CollectingConnection => Memory is null && Method.Shape != RpcShape.Unary ? ConnectionMemory.Of(Origin) : null;
+
     internal GrpcMiddleware Middleware => _middleware;
 
     private bool StopsWithServer => Entry.Method.Shape != RpcShape.Unary && !Entry.OutlivesServer;
@@ -176,6 +185,14 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     {
         Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), GiveUp(), limit, CancellationToken).ConfigureAwait(false);
         return Answer is not null;
+    }
+
+    /// <summary>Gives back the memory of an answer that turned out too small, before the call waits for more.</summary>
+    public void DropAnswer()
+    {
+        if (Answer is not null)
+            _middleware.Options.Answers.GiveBack(Answer);
+        Answer = null;
     }
 
     /// <summary>

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Compression;
+using KvStore.Primitives;
 
 namespace KvStore.Grpc.Server;
 
@@ -21,7 +22,7 @@ internal static class GzipMessage
     /// </summary>
     public static byte[] Decompress(in ReadOnlySequence<byte> message, int free, int bytesMax, out int length)
     {
-        var buffer = ArrayPool<byte>.Shared.Rent(BufferBytesMin);
+        var buffer = LargeArrays.Pool.Rent(BufferBytesMin);
         length = 0;
         try
         {
@@ -55,9 +56,9 @@ internal static class GzipMessage
 
     private static byte[] Larger(byte[] full)
     {
-        var larger = ArrayPool<byte>.Shared.Rent(2 * full.Length);
+        var larger = LargeArrays.Pool.Rent(2 * full.Length);
         full.CopyTo(larger, 0);
-        ArrayPool<byte>.Shared.Return(full);
+        LargeArrays.Pool.Return(full);
         return larger;
     }
 }

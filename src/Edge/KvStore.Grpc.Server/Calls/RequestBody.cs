@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using KvStore.Primitives;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Grpc.Server;
@@ -20,6 +21,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     private readonly bool _isSingle = call.Method.Shape is RpcShape.Unary or RpcShape.ServerStreaming;
     private ReadOnlySequence<byte> _rest;
     private byte[]? _rented;
+    private HeldRequest? _held;
+    private uint _waitingBytes;
     private bool _holdsBuffer;
     private bool _ended;
 
@@ -77,19 +80,30 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     {
         if (_rented is null)
             Message = Message.ToArray();
+        EndHold();
         OpenWindow();
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<ReadResult> ReadMoreAsync(CancellationToken cancellationToken)
     {
-        while (!_ended)
+        while (!_ended || _waitingBytes > 0)
         {
-            if (_holdsBuffer)
-                GiveBack();
-            if (!_body.TryRead(out var result))
-                result = await _body.ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken).ConfigureAwait(false);
-            Hold(result);
+            if (_waitingBytes > 0)
+            {
+                // The buffer is not given back meanwhile, so the client can send no more than its window.
+                _held = await call.Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken).ConfigureAwait(false);
+                _waitingBytes = 0;
+            }
+            else
+            {
+                if (_holdsBuffer)
+                    GiveBack();
+                if (!_body.TryRead(out var result))
+                    result = await _body.ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken).ConfigureAwait(false);
+                Hold(result);
+            }
+
             if (TryTake(out var message))
                 return Whole(message);
         }
@@ -127,8 +141,16 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         var (length, max) = ((uint)announced, call.Middleware.Options.ReceiveBytesMax);
         if (length > max)
             throw new GrpcException(GrpcTexts.TooLarge(length, max));
+        if (length > RequestBudget.SmallBytes && !TryHold(length))
+        {
+            _waitingBytes = length;
+            return false;
+        }
+
+        _held?.OnArriving(head.Remaining);
         if (head.Remaining < length)
             return false;
+        _held?.OnArrived();
         message = _rest.Slice(0, HeadBytes + length);
         _rest = _rest.Slice(message.End);
         message = flag switch
@@ -144,6 +166,16 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         if (_isSingle && call.Middleware.Options.AdmitRequest?.Invoke(call) is { IsOK: false } refusal)
             throw new GrpcException(refusal);
         return true;
+    }
+
+    /// <summary>A call in memory was counted where its request arrived.</summary>
+    private bool TryHold(long bytes) =>
+        _held is not null || call.Memory is null || call.Middleware.Options.Requests is not { } budget || (_held = budget.TryTake(call.Http, bytes)) is not null;
+
+    private void EndHold()
+    {
+        _held?.Dispose();
+        _held = null;
     }
 
     // The client may end the requests between messages. An end within a message is an error, and so is a missing message where one is required.
@@ -162,7 +194,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         if (message.IsSingleSegment)
             return message;
         var length = (int)message.Length;
-        _rented = ArrayPool<byte>.Shared.Rent(length);
+        _rented = LargeArrays.Pool.Rent(length);
         message.CopyTo(_rented);
         return new ReadOnlySequence<byte>(_rented, 0, length);
     }
@@ -170,6 +202,11 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     private ReadOnlySequence<byte> Decompress(in ReadOnlySequence<byte> message, int max)
     {
         _rented = GzipMessage.Decompress(message, HeadBytes, max, out var length);
+        // Its size was not known in time to let it wait.
+        EndHold();
+        if (length > RequestBudget.SmallBytes && !TryHold(length))
+            throw new GrpcException(RequestBudget.TooManyRequests);
+        _held?.OnArrived();
         _rented[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(_rented.AsSpan(1), length);
         return new ReadOnlySequence<byte>(_rented, 0, HeadBytes + length);
@@ -178,9 +215,10 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     private void ReturnRented()
     {
         if (_rented is not null)
-            ArrayPool<byte>.Shared.Return(_rented);
+            LargeArrays.Pool.Return(_rented);
         _rented = null;
         Message = default;
+        EndHold();
     }
 
     private void GiveBack()

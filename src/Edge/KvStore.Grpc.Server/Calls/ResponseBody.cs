@@ -82,7 +82,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     public void Write(EncodedAnswer answer, int length)
     {
         _counted++;
-        if (length > AnswerTurns.Bytes)
+        if (length > AnswerTurns.Bytes || answer is PiecewiseAnswer)
         {
             this.Write(answer.Head.Span);
             TellFilled();
@@ -113,7 +113,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             _messages += Math.Max(_counted, 1);
         _counted = 0;
         _flushed = _bytes;
-        return IsLarge ? WriteTurnsAsync() : FlushTurnAsync();
+        return !IsLarge ? FlushTurnAsync() : call.CollectingConnection is { } origin ? WriteCollectedAsync(origin) : WriteTurnsAsync();
     }
 
     /// <summary>
@@ -167,7 +167,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     {
         try
         {
-            if (IsLarge)
+            if (IsLarge && _last is not PiecewiseAnswer)
                 call.OnLargeAnswer(_bytes);
             if (_flushed < _bytes)
                 await FlushAsync(CancellationToken.None).ConfigureAwait(false);
@@ -214,6 +214,26 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         _lent = default;
     }
 
+    /// <summary>The caller of a stream in memory collects each message and converts it, so each such stream has copies of its own.</summary>
+    private async ValueTask<FlushResult> WriteCollectedAsync(ConnectionMemory origin)
+    {
+        var bytes = LocalExchange.CopiesOfAnswer * ((_later?.WrittenCount ?? 0L) + (_last?.Body.Length ?? 0) + (_last?.RestBytes ?? 0));
+        if (!origin.TryAdd(bytes))
+        {
+            origin.Abort();
+            throw new OperationCanceledException("there is no memory for the message");
+        }
+
+        try
+        {
+            return await WriteTurnsAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            origin.Add(-bytes);
+        }
+    }
+
     private async ValueTask<FlushResult> WriteTurnsAsync()
     {
         await FlushTurnAsync().ConfigureAwait(false);
@@ -224,6 +244,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(_last.Body, unflushed).ConfigureAwait(false);
         for (var i = 0; i < _last?.Rest.Length; i++)
             unflushed = await WritePieceAsync(_last.Rest.Span[i], unflushed).ConfigureAwait(false);
+        while (_last is PiecewiseAnswer piecewise && await piecewise.NextAsync().ConfigureAwait(false) is { IsEmpty: false } piece)
+            unflushed = await WritePieceAsync(piece, unflushed).ConfigureAwait(false);
         _later?.Release();
         _last?.OnSent();
         (_later, _last) = (null, null);

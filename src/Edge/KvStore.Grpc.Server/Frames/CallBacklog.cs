@@ -16,9 +16,16 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     private int _begun;
     private TaskCompletionSource? _waiting;
 
-    public bool IsFull => _opened - Volatile.Read(ref _begun) >= max;
+    /// <summary>While the memory of all connections is used up, hardly any calls may wait.</summary>
+    public ConnectionMemory? Memory { get; init; }
 
-    public void OnOpened() => _opened++;
+    public bool IsFull => _opened - Volatile.Read(ref _begun) is var waiting && (waiting >= max || (waiting > 4 && Memory is { IsAllUsedUp: true }));
+
+    public void OnOpened()
+    {
+        _opened++;
+        Memory?.OnOpened();
+    }
 
     public void OnBegun()
     {

@@ -30,7 +30,7 @@ internal sealed class ClientGuard : IDuplexPipe
         connection.Transport = transport;
         if (options.ClientPingTimeMin is not { } timeMin)
             return;
-        var backlog = new CallBacklog(options.CallsWaitingMax, options.Time);
+        var backlog = new CallBacklog(options.CallsWaitingMax, options.Time) { Memory = connection.Features.Get<ConnectionMemory>() };
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();
         connection.Features.Set(answers);
@@ -98,7 +98,7 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
     private ReadResult Check(in ReadResult read)
     {
         _given = read.Buffer;
-        if (exit.IsAskedFor)
+        if (exit.IsAskedFor || backlog.Memory is { IsClosed: true })
             return Ended(read);
         foreach (var segment in _given.Slice(_seen))
         {
@@ -107,6 +107,8 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
             {
                 if (frame.Type == FrameHead.Headers && frame.Stream > pings.LastStream)
                     backlog.OnOpened();
+                if (frame is { Type: FrameHead.Headers or FrameHead.Continuation, PayloadBytes: > ConnectionMemory.UsualHeaderBytes })
+                    backlog.Memory?.OnHeaders(frame.PayloadBytes);
                 if (!pings.OnRead(frame))
                 {
                     exit.AskFor(pings.LastStream);

@@ -56,6 +56,7 @@ internal readonly record struct FrameHead(int PayloadBytes, byte Type, byte Flag
     public const byte Headers = 1;
     public const byte Ping = 6;
     public const byte GoAway = 7;
+    public const byte Continuation = 9;
 
     /// <summary>The flag END_STREAM of DATA and HEADERS, and ACK of PING.</summary>
     private const byte EndOrAck = 0x1;

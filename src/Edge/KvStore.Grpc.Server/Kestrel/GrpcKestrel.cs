@@ -121,6 +121,9 @@ public sealed record GrpcKestrelOptions
     /// </summary>
     public long ResponseBufferBytes { get; init; } = 64 * 1024;
 
+    /// <summary>Limits the memory of all connections. Null: only their number is limited.</summary>
+    public ClientMemory? Memory { get; init; }
+
     /// <summary>How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>). Zero: not at all.</summary>
     public TimeSpan CloseTime { get; init; }
 

@@ -97,8 +97,8 @@ internal static class OpenOptions
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-        using var cache = new CacheHandle(from.BlockCacheBytes);
-        RocksDbNative.rocksdb_block_based_options_set_block_cache(table, cache);
+        using var own = from.SharedCache is null ? new CacheHandle(from.BlockCacheBytes) : null;
+        RocksDbNative.rocksdb_block_based_options_set_block_cache(table, own ?? from.SharedCache!.Handle);
         return table;
     }
 }

@@ -263,6 +263,12 @@ internal static unsafe partial class RocksDbNative
     [LibraryImport(Library)]
     internal static partial void rocksdb_cache_destroy(nint cache);
 
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_cache_set_capacity(CacheHandle cache, nuint capacity);
+
+    [LibraryImport(Library)]
+    internal static partial nuint rocksdb_cache_get_usage(CacheHandle cache);
+
     /* Free, pinned reads */
 
     [LibraryImport(Library)]

@@ -1,0 +1,63 @@
+using KvStore.Api;
+using KvStore.Grpc.Server;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using KvStore.RocksDb;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>The objects that keep a running member within its budget, and their metrics.</summary>
+internal sealed class MemberMemory
+{
+    private readonly MemoryBudget _budget;
+    private Instant _spareCallsDue;
+
+    public MemberMemory(MemoryBudget budget, ILogger logger)
+    {
+        _budget = budget;
+        Cache = new BlockCache(budget.BlockCacheBytes);
+        Answers = budget.Answers();
+        Requests = budget.Requests();
+        Clients = new ClientMemory(budget.ClientBytes(keyBytes: 0), TimeProvider.System, closed => logger.Warn(
+            "not enough memory for all clients; closed a connection: raise the memory limit", ("closed", closed), ("memory-bytes", budget.Bytes)))
+        {
+            LargeBytes = () => Answers.HeldBytes + Requests.HeldBytes,
+        };
+    }
+
+    public BlockCache Cache { get; }
+
+    public ClientMemory Clients { get; }
+
+    public AnswerBudget Answers { get; }
+
+    public RequestBudget Requests { get; }
+
+    /// <summary>Call this before anything large is allocated. Near the limit, the runtime collects more often.</summary>
+    public static void LimitHeaps(MemoryBudget budget)
+    {
+        NativeHeap.KeepSmall(arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Environment.ProcessorCount));
+        if (!budget.IsLimited)
+            return;
+        AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytes);
+        GC.RefreshMemoryLimit();
+    }
+
+    public void OnTick(Instant now, EtcdServices services)
+    {
+        services.OnTick();
+        Clients.SetLimit(_budget.ClientBytes(services.Keys.AllocatedBytes));
+        if (now < _spareCallsDue)
+            return;
+        _spareCallsDue = now + ClientMemory.SpareCallTime;
+        Clients.ForgetSpareCalls();
+    }
+
+    public void WriteTo(PrometheusText text, KeyMemory keys)
+    {
+        text.Only("kvstore_memory_budget_bytes", _budget.Bytes);
+        text.Only("kvstore_memory_keys_ratio", keys.Fill);
+        text.Only("kvstore_memory_clients_ratio", (double)Clients.HeldBytes / Clients.BytesMax);
+    }
+}

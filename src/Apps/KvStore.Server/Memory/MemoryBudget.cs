@@ -1,0 +1,68 @@
+using KvStore.RocksDb;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// The memory of a member, and its largest parts, in bytes (docs/operations/MEMORY.md). <see cref="MemoryShares"/> divides
+/// <see cref="WorkBytes"/> further.
+/// </summary>
+internal sealed record MemoryBudget
+{
+    public const long Mebi = 1L << 20;
+
+    /// <summary>The smallest heap that passes a request of etcd's largest size through a cluster, with room for keys.</summary>
+    public const long BytesMin = 64 * Mebi;
+
+    /// <summary>For code, stacks, TLS, internal data of .NET and RocksDB, and freed memory that the C library keeps.</summary>
+    private const long OutsideBytesMax = 192 * Mebi;
+
+    /// <summary>A larger cache would take memory from the system's file cache, which holds the same blocks, compressed.</summary>
+    private const long BlockCacheBytesMax = 1024 * Mebi;
+
+    /// <summary>The heap of a member without keys and clients.</summary>
+    private const long IdleHeapBytes = 8 * Mebi;
+
+    private static readonly RocksStoreOptions Store = new();
+
+    public required long Bytes { get; init; }
+
+    /// <summary>False if <see cref="Bytes"/> is all the machine has. The runtime then decides about the heap.</summary>
+    public required bool IsLimited { get; init; }
+
+    /// <summary>For the store's cache of blocks.</summary>
+    public long BlockCacheBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
+
+    /// <summary>For each of the store's memory tables.</summary>
+    public long WriteBufferBytes => Math.Min(Bytes / 32, Store.WriteBufferBytes);
+
+    public long HeapBytes => Bytes - BlockCacheBytes - (WriteBufferBytes * Store.WriteBuffersMax) - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
+
+    /// <summary>For the index and the leases: a third of a small heap, and nearly two thirds of a large one.</summary>
+    public long KeyBytes => Math.Max(HeapBytes / 3, (HeapBytes - (128 * Mebi)) / 3 * 2);
+
+    /// <summary>For everything that the heap holds only while clients or other members wait for it.</summary>
+    public long WorkBytes => HeapBytes - KeyBytes - IdleHeapBytes;
+
+    /// <summary>
+    /// The budget of this process. The runtime finds the limit of its control group, of either version and on any level, and limits the
+    /// heap to three quarters of it. A heap limit from the environment counts in the same way.
+    /// </summary>
+    public static MemoryBudget OfProcess(long flagBytes)
+    {
+        var available = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        var isLimited = GC.GetConfigurationVariables().GetValueOrDefault("GCHeapHardLimit") is long and not 0;
+        return Of(flagBytes, isLimited ? (available + 2) / 3 * 4 : null, available);
+    }
+
+    /// <param name="flagBytes">The value of --memory-bytes; 0 if it is not set.</param>
+    /// <param name="containerBytes">The limit of the container; null if there is none. The flag cannot raise it.</param>
+    /// <param name="machineBytes">The memory of the machine.</param>
+    /// <exception cref="ConfigurationException">The flag is too low for a member.</exception>
+    public static MemoryBudget Of(long flagBytes, long? containerBytes, long machineBytes)
+    {
+        if (flagBytes is not 0 and < BytesMin)
+            throw new ConfigurationException($"--memory-bytes must be 0 or at least {BytesMin} (set to {flagBytes})");
+        var limit = flagBytes == 0 ? containerBytes : Math.Min(flagBytes, containerBytes ?? flagBytes);
+        return new MemoryBudget { Bytes = Math.Max(limit ?? machineBytes, BytesMin / 2), IsLimited = limit is not null };
+    }
+}

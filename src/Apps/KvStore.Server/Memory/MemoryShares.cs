@@ -1,0 +1,100 @@
+using KvStore.Api;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.PeerTransport;
+using KvStore.RocksDb;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Derives every limit in bytes from the budget, and never raises one above its default. The shares of the work memory add up to more
+/// than all of it, because each counts its worst case, and large requests pass through several of them. Found with the hostile loads of
+/// the tests (ADR 0045).
+/// </summary>
+internal static class MemoryShares
+{
+    private const long Mebi = MemoryBudget.Mebi;
+
+    /// <summary>With smaller tables, the syncs of each file would cost more than its data.</summary>
+    private const long FirstTableBytes = 4 * Mebi;
+
+    /// <summary>Up to this budget, all keys can be deleted at once. For larger ones, that reserve would cost millions of keys.</summary>
+    private const long WholeDeletionBudgetMax = 256 * Mebi;
+
+    public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache) => new()
+    {
+        SharedCache = cache,
+        WriteBufferBytes = budget.WriteBufferBytes,
+        FirstTableBytes = FirstTableBytes,
+    };
+
+    public static NodeOptions Limit(this MemoryBudget budget, NodeOptions node)
+    {
+        var work = budget.WorkBytes;
+        return node with
+        {
+            UncommittedBytesMax = Math.Min(node.UncommittedBytesMax, work / 4),
+            HeldBytesMax = Math.Min(node.HeldBytesMax, work / 8),
+            BacklogBytesMax = Math.Min(node.BacklogBytesMax, work / 16),
+            InflightBytesMax = Math.Min(node.InflightBytesMax, work / 16),
+            LoadedLogBytesMax = Math.Min(node.LoadedLogBytesMax, work / 16),
+            ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
+            SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
+            ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
+            WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
+            Wal = node.Wal with { BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32), LoadedBytesMax = work / 3 },
+            Applier = node.Applier with { ResponseBytesMax = Math.Min(node.Applier.ResponseBytesMax, budget.ResponseBytes()) },
+            Mvcc = node.Mvcc with { FrequentPairsMax = Part(node.Mvcc.FrequentPairsMax, work / 32 / 1024) },
+            Watch = node.Watch with
+            {
+                PastBytesMax = work / 8,
+                LiveBytesMax = work / 8,
+                WatcherBytesMax = work / 4,
+                PassBytesMax = budget.HeapBytes / 8,
+            },
+        };
+    }
+
+    public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) => peers with
+    {
+        // Raft's window, and the proposals of a follower.
+        LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 4),
+    };
+
+    public static ApiOptions Limit(this MemoryBudget budget, ApiOptions api) => api with
+    {
+        PausedRefusalBytesMax = Math.Min(api.PausedRefusalBytesMax, budget.WorkBytes / 8),
+        Memory = new MemoryOptions
+        {
+            KeyBytesMax = budget.KeyBytes,
+            DeletionBytesMax = budget.Bytes / 8 * 5,
+            WholeDeletionBytesMax = budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
+            UnreservedResponseBytes = Part(int.MaxValue, budget.HeapBytes / 512),
+            BuiltResponseBytesMax = budget.ResponseBytes(),
+            ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 256),
+        },
+    };
+
+    /// <summary>A waiting request holds its stream's window.</summary>
+    public static GrpcKestrelOptions Limit(this MemoryBudget budget, GrpcKestrelOptions clients) => clients with
+    {
+        StreamWindowBytes = (int)Math.Clamp(budget.Bytes / 4096, 64 << 10, clients.StreamWindowBytes),
+    };
+
+    /// <summary>Connections also get most of what the keys do not use yet.</summary>
+    public static long ClientBytes(this MemoryBudget budget, long keyBytes) =>
+        (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
+
+    public static AnswerBudget Answers(this MemoryBudget budget) => new(budget.WorkBytes / 4, TimeProvider.System);
+
+    public static RequestBudget Requests(this MemoryBudget budget) =>
+        new(budget.WorkBytes / 4, budget.HeapBytes / 10, budget.Limit(new GrpcKestrelOptions()), TimeProvider.System);
+
+    /// <summary>For the buffers of `kvctl top` and of the audit log, unless a flag sets them.</summary>
+    public static int BufferBytes(this MemoryBudget budget, int usual, int share) => Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
+
+    /// <summary>Just below a power of two for the usual budgets, because buffers have such sizes.</summary>
+    private static int ResponseBytes(this MemoryBudget budget) => Part(int.MaxValue, budget.HeapBytes / 10);
+
+    private static int Part(int usual, long share) => (int)Math.Min(usual, share);
+}

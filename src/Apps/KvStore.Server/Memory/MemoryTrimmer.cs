@@ -1,0 +1,113 @@
+using System.Diagnostics;
+using KvStore.Grpc.Server;
+using KvStore.Platform.Linux;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Returns memory to the system when a load has ended, or after many clients have disconnected. By itself, .NET does not: it collects only
+/// when something is allocated. Nor does the C library, which keeps RocksDB's freed memory tables. Measured with ten thousand connections:
+/// 92 MiB before, 446 MiB during and 491 MiB after them, or 106 MiB after them with this type.
+/// </summary>
+internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory, ILogger logger)
+{
+    /// <summary>Fewer connections use less than 40 MiB, which is not worth a collection.</summary>
+    private const int ClosedConnectionsMin = 1000;
+
+    /// <summary>
+    /// The collection stops all threads, for 0.4 s in that measurement. With a larger heap, it could take as long as an election timeout.
+    /// </summary>
+    private const long HeapBytesMax = 1L << 30;
+
+    private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(5);
+
+    /// <summary>The minimum time between two collections for clients that are gone, because each one stops the member.</summary>
+    private static readonly TimeSpan _pause = TimeSpan.FromMinutes(5);
+
+    private readonly QuietTime _quiet = new(_lookAfter);
+    private int _peak;
+    private int _before;
+    private long? _lastForClients;
+
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        try
+        {
+            using var timer = new PeriodicTimer(_lookAfter);
+            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+            {
+                if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
+                {
+                    memory.Cache.Clear();
+                    GiveBack("freed memory after a load");
+                }
+                else if (AreClientsGone())
+                {
+                    GiveBack("freed memory after many clients disconnected");
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // the member is stopping
+        }
+    }
+
+    /// <summary>True when clients have stopped disconnecting. A collection before that would free only part of the memory.</summary>
+    private bool AreClientsGone()
+    {
+        // Clients may connect and disconnect between two ticks.
+        _peak = Math.Max(_peak, clients.TakePeak());
+        var (before, open) = (_before, _before = clients.Open);
+        var isPaused = _lastForClients is { } last && Stopwatch.GetElapsedTime(last) < _pause;
+        if (isPaused || _peak - open < ClosedConnectionsMin || open > _peak / 2 || open < before)
+            return false;
+        _lastForClients = Stopwatch.GetTimestamp();
+        return true;
+    }
+
+    private void GiveBack(string message)
+    {
+        _peak = 0;
+        var started = Stopwatch.GetTimestamp();
+        var before = Environment.WorkingSet;
+        memory.Clients.Trim();
+        if (GC.GetTotalMemory(forceFullCollection: false) <= HeapBytesMax)
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        NativeHeap.Trim();
+        logger.Info(message, ("connections", clients.Open), ("bytes", before - Environment.WorkingSet), ("took", Stopwatch.GetElapsedTime(started)));
+    }
+}
+
+/// <summary>Notices once that a member has become quiet after a load, by what it allocates.</summary>
+/// <param name="interval">The time between two calls.</param>
+internal sealed class QuietTime(TimeSpan interval)
+{
+    /// <summary>About fifty small calls a second, or the heartbeats of a cluster and a few scrapes.</summary>
+    private const long QuietBytesPerSecond = 256 << 10;
+
+    /// <summary>Less work leaves nothing that is worth a pause.</summary>
+    private const long LoadBytesMin = 16 << 20;
+
+    /// <summary>The store is flushed 30 s after a write. Only then is its memory table free.</summary>
+    private static readonly TimeSpan _quietMin = TimeSpan.FromSeconds(35);
+
+    private long _allocated;
+    private long _loadBytes;
+    private TimeSpan _quiet;
+
+    public bool HasBegun(long allocatedBytes)
+    {
+        var bytes = allocatedBytes - _allocated;
+        _allocated = allocatedBytes;
+        if (bytes > QuietBytesPerSecond * interval.TotalSeconds)
+            (_loadBytes, _quiet) = (_loadBytes + bytes, TimeSpan.Zero);
+        else
+            _quiet += interval;
+        if (_quiet < _quietMin || _loadBytes < LoadBytesMin)
+            return false;
+        _loadBytes = 0;
+        return true;
+    }
+}

@@ -1,0 +1,65 @@
+using System.Buffers;
+using System.Numerics;
+using System.Threading;
+
+namespace KvStore.Primitives;
+
+/// <summary>
+/// A pool that holds large arrays only weakly, so the next full collection frees them. .NET's shared pool keeps dozens of each size for a
+/// minute, even while the heap runs out of memory; it serves only the small sizes here. Any thread.
+/// </summary>
+public sealed class LargeArrays : ArrayPool<byte>
+{
+    /// <summary>Larger arrays live among the large objects, which only a full collection examines.</summary>
+    private const int SmallBytesMax = 64 << 10;
+
+    /// <summary>Above it, a power of two may be too long for an array.</summary>
+    private const int PooledBytesMax = 1 << 30;
+
+    /// <summary>About as many as a busy member uses at once.</summary>
+    private const int KeptOfEachSize = 32;
+
+    private readonly WeakReference<byte[]>?[] _kept = new WeakReference<byte[]>?[(BitOperations.Log2(PooledBytesMax) + 1) * KeptOfEachSize];
+
+    private LargeArrays()
+    {
+    }
+
+    public static LargeArrays Pool { get; } = new();
+
+    public override byte[] Rent(int minimumLength)
+    {
+        if (minimumLength is <= SmallBytesMax or > PooledBytesMax)
+            return Shared.Rent(minimumLength);
+        var length = (int)BitOperations.RoundUpToPowerOf2((uint)minimumLength);
+        foreach (ref var slot in SlotsOf(length))
+        {
+            if (slot is not null && Interlocked.Exchange(ref slot, null) is { } kept && kept.TryGetTarget(out var array))
+                return array;
+        }
+
+        return GC.AllocateUninitializedArray<byte>(length);
+    }
+
+    public override void Return(byte[] array, bool clearArray = false)
+    {
+        if (array.Length is <= SmallBytesMax or > PooledBytesMax)
+        {
+            Shared.Return(array, clearArray);
+            return;
+        }
+
+        if (!BitOperations.IsPow2(array.Length))
+            return;
+        if (clearArray)
+            Array.Clear(array);
+        var kept = new WeakReference<byte[]>(array);
+        foreach (ref var slot in SlotsOf(array.Length))
+        {
+            if (Interlocked.CompareExchange(ref slot, kept, null) is null)
+                return;
+        }
+    }
+
+    private Span<WeakReference<byte[]>?> SlotsOf(int length) => _kept.AsSpan(BitOperations.Log2((uint)length) * KeptOfEachSize, KeptOfEachSize);
+}

@@ -1,0 +1,99 @@
+using KvStore.Mvcc;
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Compares the memory of keys, versions and leases with this member's budget. Members may have different budgets, so this decides only
+/// what enters the log, never how an entry is applied (ADR 0045). Any thread.
+/// </summary>
+public sealed class KeyMemory(IKvNode node, MemoryOptions options)
+{
+    /// <summary>
+    /// What the deletion of a key holds until its batch is written, measured: its event, its new version, and two rows each in the batch,
+    /// in RocksDB's copy of the batch, and in the memory table.
+    /// </summary>
+    private const int DeletedKeyBytes = 640;
+
+    private const int CopiesOfDeletedKey = 7;
+
+    /// <summary>Freed space counts in part, because keys of another length cannot use it.</summary>
+    public long UsedBytes => UsedBy(node.Applied);
+
+    /// <summary>Includes all freed space.</summary>
+    public long AllocatedBytes => node.Applied.Index.AllocatedBytes + node.Applied.LeaseBytes;
+
+    /// <summary>How much of its limit the keys use; above 1, they are too large.</summary>
+    public double Fill
+    {
+        get
+        {
+            var applied = node.Applied;
+            var used = UsedBy(applied);
+            return Math.Max((double)used / options.KeyBytesMax, (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax);
+        }
+    }
+
+    public bool IsFull => Fill > 1;
+
+    /// <summary>Null unless the deletion needs more memory than this member has left.</summary>
+    internal EtcdError? Refusal(in DeleteRangeFields delete)
+    {
+        if (delete.End.IsEmpty || !MayBeTooLarge(out var free))
+            return null;
+        using var view = node.OpenView();
+        return BytesOf(view, delete, free) > free ? KvStoreErrors.DeletionBeyondMemory : null;
+    }
+
+    internal EtcdError? Refusal(in TxnFields txn)
+    {
+        if (!MayBeTooLarge(out var free))
+            return null;
+        using var view = node.OpenView();
+        return BytesOf(view, txn, free) > free ? KvStoreErrors.DeletionBeyondMemory : null;
+    }
+
+    private static long UsedBy(AppliedStatus applied) => Math.Max(applied.Index.UsedBytes, applied.Index.AllocatedBytes / 2) + applied.LeaseBytes;
+
+    private static long WholeDeletionBytes(AppliedStatus applied) =>
+        (DeletedKeyBytes * applied.Index.LiveKeys) + (CopiesOfDeletedKey * applied.Index.KeyBytes);
+
+    private bool MayBeTooLarge(out long free)
+    {
+        var applied = node.Applied;
+        // However large the keys are, some can be deleted.
+        free = Math.Max(options.DeletionBytesMax - UsedBy(applied), options.DeletionBytesMax / 16);
+        return WholeDeletionBytes(applied) > free;
+    }
+
+    /// <summary>The count ends early above <paramref name="bytesMax"/>.</summary>
+    private static long BytesOf(MvccView view, in DeleteRangeFields delete, long bytesMax)
+    {
+        long bytes = 0;
+        for (var cursor = view.Seek(delete.Key, delete.End, Revision.Zero); bytes <= bytesMax && cursor.MoveNext();)
+            bytes += DeletedKeyBytes + ((long)CopiesOfDeletedKey * cursor.Key.Length);
+        return bytes;
+    }
+
+    private static long BytesOf(MvccView view, in TxnFields txn, long bytesMax) =>
+        Math.Max(BytesOf(view, txn.Success, bytesMax), BytesOf(view, txn.Failure, bytesMax));
+
+    private static long BytesOf(MvccView view, FieldCursor ops, long bytesMax)
+    {
+        long bytes = 0;
+        foreach (var encoded in ops)
+        {
+            if (!OpFields.TryRead(encoded, out var op))
+                continue;
+            if (op.Kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(op.Request, out var delete) && !delete.End.IsEmpty)
+                bytes += BytesOf(view, delete, bytesMax - bytes);
+            else if (op.Kind == OpKind.Txn && TxnFields.TryRead(op.Request, out var nested))
+                bytes += BytesOf(view, nested, bytesMax - bytes);
+        }
+
+        return bytes;
+    }
+}

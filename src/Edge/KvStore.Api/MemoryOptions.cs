@@ -1,0 +1,25 @@
+namespace KvStore.Api;
+
+/// <summary>The parts of a member's memory budget that the services keep to, in bytes. By default there is no limit.</summary>
+public sealed record MemoryOptions
+{
+    private const long NoLimit = long.MaxValue / 4;
+
+    /// <summary>The index of keys with all versions, and the leases. Above it, the NOSPACE alarm is raised.</summary>
+    public long KeyBytesMax { get; init; } = NoLimit;
+
+    /// <summary>The keys, together with what one deletion needs while it is applied. A larger deletion is refused.</summary>
+    public long DeletionBytesMax { get; init; } = NoLimit;
+
+    /// <summary>The keys, together with what the deletion of all of them would need. Above it, the NOSPACE alarm is raised.</summary>
+    public long WholeDeletionBytesMax { get; init; } = NoLimit;
+
+    /// <summary>The response to a read may have this size before there is memory reserved for it. Many threads read at once.</summary>
+    public int UnreservedResponseBytes { get; init; } = int.MaxValue;
+
+    /// <summary>The largest response to a read that is built in memory. A larger range in key order is read while it is sent.</summary>
+    public int BuiltResponseBytesMax { get; init; } = int.MaxValue;
+
+    /// <summary>The largest target size for the chunks of a RangeStream.</summary>
+    public int ChunkBytesMax { get; init; } = int.MaxValue;
+}

@@ -1,0 +1,173 @@
+using System.Collections.Concurrent;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>
+/// Limits the memory of all connections of clients, with their calls and buffers (ADR 0045). When it is used up, connections that hold
+/// more than the average get no new calls. An eighth above it, the connection that holds most is closed. Any thread.
+/// </summary>
+public sealed class ClientMemory
+{
+    /// <summary>An idle HTTP/2 connection, measured. TLS doubles it, mostly inside OpenSSL.</summary>
+    private const int ConnectionBytes = 32 << 10;
+
+    /// <summary>Free blocks that are kept: 8 MiB, which two thousand small calls use at once.</summary>
+    private const int FreeBlocksMax = 2048;
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<ConnectionMemory> _connections = [];
+    private readonly ConcurrentQueue<MemoryBlock> _free = new();
+    private readonly Action<long>? _onClosed;
+    private readonly LogThrottle _closings;
+    private long _bytesMax;
+    private long _heldBytes;
+    private long _idleBytes;
+    private int _freeBlocks;
+
+    /// <param name="bytesMax">The first limit.</param>
+    /// <param name="time">The clock for <paramref name="onClosed"/>.</param>
+    /// <param name="onClosed">Called with the number of connections closed so far, at most as often as <see cref="LogThrottle"/> allows.</param>
+    public ClientMemory(long bytesMax, TimeProvider time, Action<long>? onClosed = null)
+    {
+        _bytesMax = bytesMax;
+        _closings = new LogThrottle(time);
+        _onClosed = onClosed;
+    }
+
+    /// <summary>How often <see cref="ForgetSpareCalls"/> should be called: the web server keeps an unused stream for five seconds.</summary>
+    public static TimeSpan SpareCallTime { get; } = TimeSpan.FromSeconds(6);
+
+    /// <summary>Large requests and responses, which have budgets of their own. They take up to half of this memory, too.</summary>
+    public Func<long> LargeBytes { get; init; } = static () => 0;
+
+    /// <summary>The limit that was set, less what <see cref="LargeBytes"/> take.</summary>
+    public long BytesMax => Volatile.Read(ref _bytesMax) is var all && LargeBytes() is > 0 and var large ? Math.Max(all - large, all / 2) : all;
+
+    public long HeldBytes => Volatile.Read(ref _heldBytes);
+
+    public void SetLimit(long bytes) => Volatile.Write(ref _bytesMax, bytes);
+
+    /// <summary>Counts the connections of an endpoint. <paramref name="addProtocols"/> adds TLS or clear text to it.</summary>
+    public void Count(ListenOptions listen, bool isTls, Action addProtocols)
+    {
+        listen.Use(next => connection => RunAsync(connection, isTls ? 2 * ConnectionBytes : ConnectionBytes, next));
+        addProtocols();
+        listen.Use(next => connection =>
+        {
+            // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request is complete.
+            if (connection.Features.Get<ITlsApplicationProtocolFeature>() is not { } chosen || !chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
+                connection.Transport = new CountedInput(connection.Transport, connection.Features.Get<ConnectionMemory>()!);
+            return next(connection);
+        });
+    }
+
+    /// <summary>Stops counting the streams that were not used since the last call.</summary>
+    public void ForgetSpareCalls()
+    {
+        ConnectionMemory[] connections;
+        lock (_lock)
+            connections = [.. _connections];
+        foreach (var connection in connections)
+            connection.ForgetSpareCalls();
+    }
+
+    /// <summary>Leaves the free blocks to the garbage collector.</summary>
+    public void Trim()
+    {
+        while (_free.TryDequeue(out _))
+            Interlocked.Decrement(ref _freeBlocks);
+    }
+
+    internal bool IsTooMuch(long connectionBytes)
+    {
+        if (HeldBytes < BytesMax)
+            return false;
+        lock (_lock)
+            return connectionBytes * _connections.Count >= HeldBytes - ConnectionBytes;
+    }
+
+    internal void Add(long bytes)
+    {
+        if (Interlocked.Add(ref _heldBytes, bytes) > BytesMax / 8 * 9 && bytes > 0)
+            CloseLargest();
+    }
+
+    internal MemoryBlock TakeBlock()
+    {
+        if (!_free.TryDequeue(out var block))
+            return new MemoryBlock(new byte[MemoryBlock.Bytes]);
+        Interlocked.Decrement(ref _freeBlocks);
+        return block;
+    }
+
+    internal void Return(MemoryBlock block)
+    {
+        if (Volatile.Read(ref _freeBlocks) >= Math.Min(FreeBlocksMax, BytesMax / 16 / MemoryBlock.Bytes))
+            return;
+        Interlocked.Increment(ref _freeBlocks);
+        _free.Enqueue(block);
+    }
+
+    private async Task RunAsync(ConnectionContext connection, int bytes, ConnectionDelegate next)
+    {
+        using var memory = new ConnectionMemory(this, connection);
+        if (!TryEnter(memory, bytes))
+        {
+            Close(memory);
+            return;
+        }
+
+        try
+        {
+            memory.Add(bytes);
+            connection.Features.Set(memory);
+            connection.Features.Set<IMemoryPoolFeature>(memory);
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lock)
+            {
+                _connections.Remove(memory);
+                _idleBytes -= bytes;
+            }
+        }
+    }
+
+    /// <summary>A third of the memory stays for the calls of the connections that exist.</summary>
+    private bool TryEnter(ConnectionMemory memory, int bytes)
+    {
+        lock (_lock)
+        {
+            if (_idleBytes + bytes > Volatile.Read(ref _bytesMax) / 3 * 2)
+                return false;
+            _idleBytes += bytes;
+            return _connections.Add(memory);
+        }
+    }
+
+    /// <summary>On the thread that needs the memory, because a flood also delays the thread pool.</summary>
+    private void CloseLargest()
+    {
+        ConnectionMemory? largest;
+        lock (_lock)
+        {
+            largest = HeldBytes > BytesMax ? _connections.MaxBy(static connection => connection.Bytes) : null;
+            largest?.StopCounting();
+        }
+
+        if (largest is not null)
+            Close(largest);
+    }
+
+    private void Close(ConnectionMemory memory)
+    {
+        memory.Abort();
+        if (_closings.IsToBeTold(out var closed))
+            _onClosed?.Invoke(closed);
+    }
+}

@@ -1,0 +1,90 @@
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>
+/// Limits the memory of large requests, from their first bytes until they are answered. A request that does not fit waits without being
+/// read, so flow control holds its client back. A client that sends nothing while others wait loses its call. Any thread.
+/// </summary>
+/// <param name="bytesMax">The memory of all large requests.</param>
+/// <param name="requestBytesMax">A larger request is refused, because its copies would not fit even if it were alone.</param>
+/// <param name="windows">The flow-control windows of the connections.</param>
+/// <param name="time">The clock for waiting requests.</param>
+public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestrelOptions windows, TimeProvider time)
+{
+    /// <summary>Smaller requests are only counted as buffers of their connections.</summary>
+    public const int SmallBytes = 32 << 10;
+
+    /// <summary>A write is held in one piece, as a command, as an event, and in a frame for other members.</summary>
+    private const int Copies = 4;
+
+    /// <summary>etcd's time limit for a request, and enough to end the calls of stalled clients.</summary>
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
+
+    private readonly AnswerBudget _turns = new(bytesMax, time);
+
+    /// <summary>etcd's error, with the code that its server sends.</summary>
+    public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");
+
+    public long RequestBytesMax => requestBytesMax;
+
+    public long HeldBytes => _turns.HeldBytes;
+
+    /// <summary>Null if the request does not fit now.</summary>
+    /// <exception cref="GrpcException">The request never fits.</exception>
+    public HeldRequest? TryTake(HttpContext http, long bytes)
+    {
+        if (bytes > requestBytesMax)
+            throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
+        return _turns.TryTake(Copies * bytes, http.Abort) is { } held ? new HeldRequest(_turns, held) : null;
+    }
+
+    /// <summary>Waits until the request fits. Its connection must have a <see cref="ConnectionMemory"/>.</summary>
+    /// <exception cref="GrpcException">There is no memory for it in time.</exception>
+    public async ValueTask<HeldRequest> TakeAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
+    {
+        if (TryTake(http, bytes) is { } atOnce)
+            return atOnce;
+        var (connection, unread) = (ConnectionMemory.Of(http)!, Math.Min(bytes, windows.StreamWindowBytes));
+        try
+        {
+            // If waiting requests filled the window of their connection, those that have their turn could not arrive.
+            var mayWait = connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
+            return mayWait && await _turns.TakeInTurnAsync(Copies * bytes, http.Abort, _waitMax, cancellationToken).ConfigureAwait(false) is { } held
+                ? new HeldRequest(_turns, held)
+                : throw new GrpcException(TooManyRequests);
+        }
+        finally
+        {
+            connection.AddWaiting(-unread);
+        }
+    }
+}
+
+/// <summary>A large request that <see cref="RequestBudget"/> counts. Dispose it before its call ends.</summary>
+public sealed class HeldRequest : IDisposable
+{
+    private readonly AnswerBudget _turns;
+    private readonly HeldAnswer _held;
+    private long _progress;
+
+    internal HeldRequest(AnswerBudget turns, HeldAnswer held)
+    {
+        (_turns, _held) = (turns, held);
+        held.OnOffered();
+    }
+
+    /// <summary>This many bytes have arrived. Single bytes do not count as progress.</summary>
+    public void OnArriving(long bytes)
+    {
+        if (bytes < _progress + RequestBudget.SmallBytes)
+            return;
+        _progress = bytes;
+        _held.OnOffered();
+    }
+
+    /// <summary>The request no longer waits for its client.</summary>
+    public void OnArrived() => _held.OnTaken();
+
+    public void Dispose() => _turns.GiveBack(_held);
+}

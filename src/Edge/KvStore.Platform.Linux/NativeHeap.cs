@@ -1,0 +1,40 @@
+using System.Runtime.InteropServices;
+
+namespace KvStore.Platform.Linux;
+
+/// <summary>The memory that the C library holds for RocksDB and OpenSSL. Only glibc keeps freed memory; elsewhere these calls do nothing.</summary>
+public static class NativeHeap
+{
+    /// <summary>M_MMAP_THRESHOLD and M_ARENA_MAX of mallopt(3).</summary>
+    private const int MapThreshold = -3;
+
+    private const int ArenasMax = -8;
+
+    /// <summary>RocksDB takes its memory tables in blocks of at least this size.</summary>
+    private const int MappedBytesMin = 256 << 10;
+
+    private static readonly bool _isGlibc = OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out _);
+
+    /// <summary>
+    /// Large blocks go back to the system as soon as they are freed. By default, glibc keeps them in the arena of the thread that took
+    /// them, and has eight arenas for each core.
+    /// </summary>
+    public static void KeepSmall(int arenas)
+    {
+        if (_isGlibc)
+            _ = (SetOption(MapThreshold, MappedBytesMin), SetOption(ArenasMax, arenas));
+    }
+
+    /// <summary>Returns all free pages to the system.</summary>
+    public static void Trim()
+    {
+        if (_isGlibc)
+            _ = TrimTo(0);
+    }
+
+    [DllImport("libc.so.6", EntryPoint = "mallopt")]
+    private static extern int SetOption(int option, int value);
+
+    [DllImport("libc.so.6", EntryPoint = "malloc_trim")]
+    private static extern int TrimTo(nuint keptBytes);
+}

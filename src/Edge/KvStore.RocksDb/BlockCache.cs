@@ -1,0 +1,40 @@
+namespace KvStore.RocksDb;
+
+/// <summary>
+/// One cache of blocks for all stores of a process, so that a snapshot's store costs no second one. It grows with the largest of them,
+/// because RocksDB keeps the blocks of deleted files until their space is needed. Any thread. The finalizer of its handle frees it.
+/// </summary>
+public sealed class BlockCache(long bytesMax)
+{
+    private const long BytesMin = 8L << 20;
+
+    /// <summary>The cache holds blocks uncompressed. Few stores are compressed to less than a quarter.</summary>
+    private const int BytesPerFileByte = 4;
+
+    private readonly Lock _lock = new();
+    private readonly Lazy<CacheHandle> _handle = new(() => new CacheHandle(bytesMax));
+    private long _capacity;
+
+    internal CacheHandle Handle => _handle.Value;
+
+    internal long UsedBytes => (long)RocksDbNative.rocksdb_cache_get_usage(Handle);
+
+    /// <summary>Frees all blocks that are not in use.</summary>
+    public void Clear()
+    {
+        lock (_lock)
+        {
+            RocksDbNative.rocksdb_cache_set_capacity(Handle, 0);
+            RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)_capacity);
+        }
+    }
+
+    internal void GrowFor(long fileBytes)
+    {
+        lock (_lock)
+        {
+            _capacity = Math.Min(Math.Max(Math.Max(_capacity, BytesMin), BytesPerFileByte * fileBytes), bytesMax);
+            RocksDbNative.rocksdb_cache_set_capacity(Handle, (nuint)_capacity);
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>The limits on the memory of live events, of one pass, and of watchers.</summary>
+public sealed class WatchMemoryTests
+{
+    private static readonly WatchLaneOptions Usual = new() { Prng = new Prng(1) };
+    private static readonly string Value = new('x', 600);
+
+    [Fact]
+    public void ClientThatReadsNothing_IsGivenUp_OnlyWhileLiveEventsFillTheirMemory()
+    {
+        var fixture = new WatchFixture(Usual with { LiveBytesMax = 1200 });
+        var (stuck, alike, reading) = (fixture.OpenStream(), fixture.OpenStream(), fixture.OpenStream());
+        foreach (var stream in new[] { stuck, alike, reading })
+            stream.Create("a");
+        fixture.Put("a", Value);
+        reading.ReadAll();
+        fixture.Tick(TimeSpan.FromSeconds(60));
+        fixture.Tick(TimeSpan.FromSeconds(60));
+        stuck.IsGivenUp.Should().BeFalse("the streams share the event");
+
+        fixture.Put("a", Value);
+        fixture.Put("a", "from the store");
+        reading.ReadAll().Sum(static response => response.Events.Count).Should().Be(2);
+        fixture.Tick(TimeSpan.FromSeconds(60));
+        (stuck.IsGivenUp, alike.IsGivenUp, reading.IsGivenUp).Should().Be((true, true, false));
+    }
+
+    [Fact]
+    public void RevisionsBeyondOnePass_ComeInSeveral()
+    {
+        var fixture = new WatchFixture(Usual with { PassBytesMax = 1000 });
+        for (var put = 0; put < 7; put++)
+            fixture.Put("a", Value);
+        StreamProbe[] streams = [fixture.OpenStream(), fixture.OpenStream()];
+        streams[0].Request("a", start: 2, previous: true);
+        streams[1].Request("a", "b", start: 3);
+        fixture.Run();
+
+        streams[0].ReadAll().SelectMany(static response => response.Events).Select(static change => change.Kv.ModRevision).Should().Equal(2, 3, 4, 5, 6, 7, 8);
+        streams[1].ReadAll().SelectMany(static response => response.Events).Select(static change => change.Kv.ModRevision).Should().Equal(3, 4, 5, 6, 7, 8);
+    }
+
+    [Fact]
+    public void RevisionBeyondOnePass_CancelsOnlyItsWatcher_AndIsNeverSentInPart()
+    {
+        var fixture = new WatchFixture(Usual with { PassBytesMax = 1000 });
+        foreach (var key in new[] { "a", "b", "c" })
+            fixture.Put(key, Value);
+        var (greedy, modest) = (fixture.OpenStream(), fixture.OpenStream());
+        greedy.Create("a", "z", previous: true);
+        modest.Create("a", "y");
+
+        fixture.Commit(Change.Delete("a"), Change.Delete("b"), Change.Delete("c"));
+
+        greedy.ReadAll().Show().Should().Equal(
+            "0@0: canceled \"kvstore: the events of one revision are too large for this member's memory: list the keys again\"");
+        modest.ReadAll().Show().Should().Equal("0@5: a-@5 b-@5 c-@5");
+    }
+
+    [Fact]
+    public void WatchersBeyondTheirMemory_AreRefused_UntilOthersEnd()
+    {
+        var fixture = new WatchFixture(Usual with { WatcherBytesMax = 2000 });
+        var stream = fixture.OpenStream();
+        var first = stream.Create(Value);
+        stream.Request(Value);
+        fixture.Run();
+        stream.Read().CancelReason.Should().Be("etcdserver: too many requests");
+
+        stream.Cancel(first);
+        stream.Read();
+        stream.Create(Value);
+    }
+}

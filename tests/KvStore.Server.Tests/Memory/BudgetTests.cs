@@ -1,0 +1,111 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using static KvStore.Server.Tests.SmallCluster;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the heap.</summary>
+public sealed class BudgetTests
+{
+    /// <summary>The writes come through the large member. The small one never refuses an entry; it raises the alarm.</summary>
+    [Fact]
+    public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()
+    {
+        using var cluster = await StartAsync([1024, 64]);
+        var (large, small) = (cluster.Connect(0), cluster.Connect(1));
+
+        var keys = await FillAsync(large, keyBytes: 500);
+
+        keys.Should().BeInRange(5_000, 12_000);
+        (await CallAsync(small, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().Contain(KvStoreErrors.KeysBeyondMemory);
+        (await CallAsync(large, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().ContainSingle().Which.Should().Contain("NOSPACE");
+        cluster.Members[1].Process.Errors.Should().Contain("the keys do not fit into this member's memory");
+        await EmptyAsync(small, keys);
+        cluster.AssertAllLive();
+    }
+
+    [Fact]
+    public async Task DataOfALargerBudget_Opens_AndRangesBeyondTheHeapAreAnswered()
+    {
+        using var cluster = await StartAsync([1024]);
+        var channel = cluster.Connect(0);
+        var value = Noise(1_000_000);
+        for (var key = 10; key < 60; key++)
+            await PutAsync(channel, $"k{key}", value);
+        var whole = await RangeAsync(channel, All("k"));
+
+        // The log now has more than the heap, and the store lacks its end.
+        await cluster.Members[0].KillAsync();
+        cluster.Members[0].Dispose();
+        cluster.Members[0] = cluster.Members[0].With($"--memory-bytes={64 * Mebi}");
+        cluster.Members[0].Start();
+        await cluster.Members[0].UntilReadyAsync();
+
+        channel = cluster.Connect(0);
+        var again = await RangeAsync(channel, All("k"));
+        (again.Header.Revision, again.Count, again.More, again.Kvs.Equals(whole.Kvs)).Should().Be((whole.Header.Revision, 50, false, true));
+        var page = await RangeAsync(channel, new RangeRequest(All("k")) { Limit = 20, Revision = 31 });
+        (page.Count, page.More, page.Kvs.SequenceEqual(whole.Kvs.Take(20))).Should().Be((30, true, true));
+        var sorted = new RangeRequest(All("k")) { SortOrder = RangeRequest.Types.SortOrder.Descend };
+        (await RangeAsync(channel, new RangeRequest(sorted) { Limit = 2 })).Kvs[0].Key.Should().Equal(Bytes("k59"));
+        (await Assert.ThrowsAsync<GrpcException>(() => RangeAsync(channel, sorted))).Status.Message.Should().Be(KvStoreErrors.ResponseBeyondMemory.Text);
+        cluster.AssertAllLive();
+    }
+
+    /// <summary>Two fit at a time.</summary>
+    [Fact]
+    public async Task LargeWrites_WaitForTheirTurn()
+    {
+        using var cluster = await StartAsync([64]);
+        var (channel, value) = (cluster.Connect(0), Noise(500_000));
+        await PutAsync(channel, "first", value);
+
+        var puts = await Task.WhenAll(Enumerable.Range(0, 20).Select(key => PutAsync(channel, $"k{key}", value)));
+
+        puts.Max(static put => put.Header.Revision).Should().Be(22);
+    }
+
+    /// <summary>Adds keys until a write is refused for lack of space, and returns their number.</summary>
+    internal static async Task<long> FillAsync(GrpcChannel channel, int keyBytes)
+    {
+        // At a pace, as the alarm of another member takes a tick.
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(keyBytes / 20));
+        for (var keys = 0; keys < 1_000_000 && await pace.WaitForNextTickAsync(); keys += 100)
+        {
+            var puts = Enumerable.Range(keys, 100).Select(key => new RequestOp { RequestPut = new() { Key = Bytes($"key/{key}".PadRight(keyBytes, '.')) } });
+            try
+            {
+                await CallAsync(channel, "KV/Txn", new TxnRequest { Success = { puts } }, TxnResponse.Parser);
+            }
+            catch (GrpcException refused)
+            {
+                refused.Status.Message.Should().Be(EtcdErrors.NoSpace.Text);
+                return keys;
+            }
+        }
+
+        throw new InvalidOperationException("no write was refused");
+    }
+
+    /// <summary>The manual's way back: delete, compact, disarm.</summary>
+    internal static async Task EmptyAsync(GrpcChannel channel, long keys)
+    {
+        var delete = new DeleteRangeRequest { Key = Bytes("key/"), RangeEnd = Bytes("key0") };
+        var deleted = await CallAsync(channel, "KV/DeleteRange", delete, DeleteRangeResponse.Parser);
+        deleted.Deleted.Should().Be(keys);
+        await CompactAsync(channel, deleted.Header.Revision);
+        await EventuallyAsync(async () =>
+        {
+            foreach (var alarm in (await CallAsync(channel, "Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser)).Alarms)
+            {
+                var disarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+                await CallAsync(channel, "Maintenance/Alarm", disarm, AlarmResponse.Parser);
+            }
+
+            return await PutAsync(channel, "again", ByteString.Empty);
+        });
+    }
+}

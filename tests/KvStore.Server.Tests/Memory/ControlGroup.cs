@@ -1,0 +1,32 @@
+using System.Globalization;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>A control group with a memory limit and without swap, as a container has. Needs root.</summary>
+internal sealed class ControlGroup : IDisposable
+{
+    private const string Root = "/sys/fs/cgroup";
+
+    private static readonly bool IsFirstVersion = Directory.Exists(Root + "/memory");
+
+    private readonly string _path = $"{Root}/{(IsFirstVersion ? "memory/" : "")}kvstore-test-{Guid.NewGuid():N}";
+
+    public ControlGroup(long bytes)
+    {
+        Directory.CreateDirectory(_path);
+        var limit = bytes.ToString(CultureInfo.InvariantCulture);
+        File.WriteAllText(_path + (IsFirstVersion ? "/memory.limit_in_bytes" : "/memory.max"), limit);
+        var swap = _path + (IsFirstVersion ? "/memory.memsw.limit_in_bytes" : "/memory.swap.max");
+        if (File.Exists(swap))
+            File.WriteAllText(swap, IsFirstVersion ? limit : "0");
+    }
+
+    /// <summary>The same member, which enters this group before its program starts.</summary>
+    public ServerProcess Hold(ServerProcess member) => new(
+        "/bin/sh", member.Name, member.ClientPort, member.PeerPort,
+        ["-c", $"echo $$ >{_path}/cgroup.procs && exec \"$@\"", "sh", Checkout.Server, .. member.Arguments]);
+
+    /// <summary>Call this after the member has ended.</summary>
+    public void Dispose() => Directory.Delete(_path);
+}

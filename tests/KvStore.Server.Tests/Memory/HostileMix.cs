@@ -1,0 +1,198 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Server.Tests.SmallCluster;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// Clients that each ask for more than a member's memory, in an order that a seed gives. Refusals and closed connections are expected.
+/// </summary>
+/// <param name="cluster">Members without TLS.</param>
+/// <param name="scale">Multiplies the numbers of calls and connections; 1 is for 64 or 128 MiB.</param>
+internal sealed class HostileMix(SmallCluster cluster, int scale)
+{
+    private const int Large = 1_400_000;
+
+    private static readonly ByteString Value = Noise(Large);
+
+    private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, 4 * cluster.Members.Count).Select(i => cluster.Connect(i % cluster.Members.Count))];
+
+    /// <summary>How often each outcome occurred, by the kind of load.</summary>
+    public ConcurrentDictionary<string, int> Outcomes { get; } = new(StringComparer.Ordinal);
+
+    private Func<Round, Task>[] Kinds =>
+    [
+        WriteLargeAsync, ReadLargeAsync, ReadNothingAsync, WatchWithoutReadingAsync, ConnectAsync, OpenStreamsAsync, SendHalfAsync, UseJsonAsync,
+        WatchLongKeysAsync, DeleteWithValuesAsync,
+    ];
+
+    public async Task FillAsync()
+    {
+        for (var key = 0; key < 24 * scale; key++)
+            await PutAsync(_channels[0], $"large/{key}", Value);
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(async writer =>
+        {
+            for (var key = writer; key < 500; key += 20)
+                await PutAsync(_channels[0], $"small/{key}", Noise(4096, key));
+        }));
+    }
+
+    /// <summary>Runs so many kinds at once, each for a round. Every kind has a turn before one is repeated.</summary>
+    public async Task RunAsync(int seed, int atOnce, int rounds, TimeSpan roundTime)
+    {
+        var chance = new Random(seed);
+        var deck = new Queue<Func<Round, Task>>();
+        for (var round = 0; round < rounds; round++)
+        {
+            using var over = new CancellationTokenSource(roundTime);
+            var member = chance.Next(cluster.Members.Count);
+            var loads = new List<Task>();
+            for (var i = 0; i < atOnce; i++)
+            {
+                if (deck.Count == 0)
+                    deck = new(Kinds.OrderBy(_ => chance.Next()));
+                var (kind, own) = (deck.Dequeue(), new Round(member, new Random(chance.Next()), over.Token));
+                Outcomes.AddOrUpdate(kind.Method.Name, 1, static (_, count) => count + 1);
+                loads.Add(Task.Run(() => kind(own)));
+            }
+
+            await Task.WhenAll(loads);
+            cluster.AssertAllLive();
+            var revision = (await EventuallyAsync(() => PutAsync(_channels[member], "round", ByteString.Empty))).Header.Revision;
+            await TryAsync("compact", () => CompactAsync(_channels[member], revision));
+        }
+    }
+
+    private Task WriteLargeAsync(Round round) => RepeatAsync(round, "write", 40, (channel, chance) =>
+        PutAsync(channel, $"large/{chance.Next(24)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..chance.Next(20_000, Large)])));
+
+    private Task ReadLargeAsync(Round round) => RepeatAsync(round, "read", 12, (channel, chance) =>
+    {
+        var range = All(chance.Next(2) == 0 ? "large/" : "small/");
+        range.Limit = chance.Next(3) == 0 ? 0 : chance.Next(1, 500 * scale) / (range.Key[0] == 'l' ? 50 : 1) + 1;
+        range.SortOrder = chance.Next(4) == 0 ? RangeRequest.Types.SortOrder.Descend : default;
+        return RangeAsync(channel, range);
+    });
+
+    private Task DeleteWithValuesAsync(Round round) => RepeatAsync(round, "delete", 2, async (channel, _) =>
+    {
+        for (var key = 0; key < 12 && !round.Over.IsCancellationRequested; key++)
+            await PutAsync(channel, $"large/x{key}", Value);
+        var delete = new DeleteRangeRequest { Key = Bytes("large/x"), RangeEnd = Bytes("large/y"), PrevKv = true };
+        await CallAsync(channel, "KV/DeleteRange", delete, DeleteRangeResponse.Parser);
+    });
+
+    private Task ReadNothingAsync(Round round) => HoldAsync(round, connections: 40, streams: 200, (stream, chance) =>
+    {
+        var range = All(chance.Next(4) == 0 ? "large/" : "small/");
+        range.Limit = (long)Math.Pow(2, chance.Next(10));
+        return Http2Wire.Call(stream, chance.Next(8) == 0 ? "/etcdserverpb.KV/RangeStream" : FloodedMember.Range, range.ToByteArray());
+    });
+
+    private Task WatchWithoutReadingAsync(Round round) => Task.WhenAll(WriteLargeAsync(round), HoldAsync(round, connections: 40, streams: 12, (stream, chance) =>
+    {
+        var watch = new WatchCreateRequest { Key = Bytes($"large/{chance.Next(24)}"), PrevKv = chance.Next(2) == 0 };
+        if (chance.Next(4) == 0)
+            (watch.Key, watch.RangeEnd) = (Bytes("a"), Bytes("z"));
+        return Http2Wire.Call(stream, FloodedMember.Watch, new WatchRequest { CreateRequest = watch }.ToByteArray(), isLast: false);
+    }));
+
+    private Task WatchLongKeysAsync(Round round) => HoldAsync(round, connections: 30, streams: 100, static (stream, chance) => Http2Wire.Call(
+        stream, FloodedMember.Watch, new WatchRequest { CreateRequest = new() { Key = Noise(16_000, chance.Next()) } }.ToByteArray(), isLast: false));
+
+    private Task ConnectAsync(Round round) =>
+        HoldAsync(round, connections: 1000, streams: 1, static (stream, _) => Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey));
+
+    private Task OpenStreamsAsync(Round round) => HoldAsync(round, connections: 8, streams: 2000, static (stream, chance) => Http2Wire.Headers(
+        stream, [.. Http2Wire.Head(FloodedMember.Watch), .. Http2Wire.Literal("x-long", new string('x', chance.Next(20) == 0 ? 60_000 : 1))]));
+
+    /// <summary>Each request announces a megabyte, and stops after a part of it.</summary>
+    private Task SendHalfAsync(Round round) => HoldAsync(round, connections: 40, streams: 60, static (stream, chance) =>
+    {
+        var part = new byte[16_000];
+        part[2] = 0x10;
+        var frame = Http2Wire.Frame(Http2Frame.Data, 0, stream, part);
+        return [.. Http2Wire.Headers(stream, Http2Wire.Head(FloodedMember.Put)), .. Enumerable.Repeat(frame, chance.Next(1, 5)).SelectMany(static bytes => bytes)];
+    });
+
+    /// <summary>Large puts, half puts, ranges and watches over HTTP/1.1, whose responses are not read.</summary>
+    private Task UseJsonAsync(Round round)
+    {
+        const string Keys = """{"key":"bGFyZ2Uv","range_end":"bGFyZ2Uw"}""";
+        static byte[] Post(string path, string json) => Encoding.ASCII.GetBytes(string.Create(
+            CultureInfo.InvariantCulture, $"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {json.Length}\r\n\r\n{json}"));
+        var put = Post("kv/put", $$"""{"key":"bGFyZ2UvMQ==","value":"{{Value.ToBase64()}}"}""");
+        byte[][] requests = [put, put[..^1000], Post("kv/range", Keys[..^1] + ""","limit":1}"""), Post("watch", $$"""{"create_request":{{Keys}}}""")];
+        return Task.WhenAll(Enumerable.Range(0, 80 * scale).Select(async i =>
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 4096 };
+            try
+            {
+                await socket.ConnectAsync(IPAddress.Loopback, cluster.Members[round.Member].ClientPort, round.Over);
+                await socket.SendAsync(requests[i % requests.Length], round.Over);
+                await Task.Delay(Timeout.Infinite, round.Over);
+            }
+            catch (Exception ended) when (ended is SocketException or OperationCanceledException)
+            {
+                // The member has closed the connection, or the round is over.
+            }
+        }));
+    }
+
+    /// <summary>Opens connections and streams, reads nothing, and stays until the round is over.</summary>
+    private async Task HoldAsync(Round round, int connections, int streams, Func<int, Random, byte[]> open)
+    {
+        var frames = new MemoryStream();
+        frames.Write(Http2Wire.Hello);
+        for (var stream = 1; stream < 2 * streams; stream += 2)
+            frames.Write(open(stream, new Random(round.Chance.Next())));
+        var bytes = frames.ToArray();
+        await Task.WhenAll(Enumerable.Range(0, Math.Min(connections * scale, ProcessFigures.DescriptorLimit / 4)).Select(async _ =>
+        {
+            using var wire = await Http2Wire.TryConnectAsync(cluster.Members[round.Member].ClientPort);
+            try
+            {
+                if (wire is not null && await wire.SendAsync(bytes, round.Over))
+                    await Task.Delay(Timeout.Infinite, round.Over);
+            }
+            catch (OperationCanceledException)
+            {
+                // The round is over.
+            }
+        }));
+    }
+
+    private Task RepeatAsync(Round round, string kind, int callers, Func<GrpcChannel, Random, Task> call) =>
+        Task.WhenAll(Enumerable.Range(0, callers * scale).Select(async caller =>
+        {
+            var chance = new Random(caller);
+            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+            while (!round.Over.IsCancellationRequested && await pace.WaitForNextTickAsync())
+                await TryAsync(kind, () => call(_channels[chance.Next(_channels.Length)], chance));
+        }));
+
+    private async Task TryAsync(string kind, Func<Task> call)
+    {
+        var outcome = "done";
+        try
+        {
+            await call();
+        }
+        catch (GrpcException refused)
+        {
+            outcome = refused.Status.Code == StatusCode.Unavailable ? "unavailable" : refused.Status.Message;
+        }
+
+        Outcomes.AddOrUpdate($"{kind}: {outcome}", 1, static (_, count) => count + 1);
+    }
+
+    private sealed record Round(int Member, Random Chance, CancellationToken Over);
+}

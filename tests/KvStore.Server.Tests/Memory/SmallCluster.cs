@@ -1,0 +1,172 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Members with memory budgets: from --memory-bytes, or from a control group for each.</summary>
+internal sealed class SmallCluster : IDisposable
+{
+    public const long Mebi = 1 << 20;
+
+    private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromSeconds(60) };
+
+    private readonly TestFolder _folder = new();
+    private readonly List<ControlGroup> _groups = [];
+    private readonly List<GrpcChannel> _channels = [];
+    private readonly CancellationTokenSource _ended = new();
+    private TlsClientOptions? _tls;
+    private long _peakBytes;
+
+    public List<ServerProcess> Members { get; } = [];
+
+    /// <summary>The most memory of its own (RssAnon) that a member was seen with.</summary>
+    public long PeakBytes => Volatile.Read(ref _peakBytes);
+
+    public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+
+    public static ByteString Noise(int bytes, int seed = 1)
+    {
+        var noise = new byte[bytes];
+        new Random(seed).NextBytes(noise);
+        return UnsafeByteOperations.UnsafeWrap(noise);
+    }
+
+    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false)
+    {
+        var cluster = new SmallCluster();
+        try
+        {
+            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls);
+            return cluster;
+        }
+        catch
+        {
+            cluster.Dispose();
+            throw;
+        }
+    }
+
+    public static Task<PutResponse> PutAsync(GrpcChannel channel, string key, ByteString value) =>
+        CallAsync(channel, "KV/Put", new PutRequest { Key = Bytes(key), Value = value }, PutResponse.Parser);
+
+    public static RangeRequest All(string prefix) => new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix + "~") };
+
+    public static Task<RangeResponse> RangeAsync(GrpcChannel channel, RangeRequest range) => CallAsync(channel, "KV/Range", range, RangeResponse.Parser);
+
+    public static Task CompactAsync(GrpcChannel channel, long revision) =>
+        CallAsync(channel, "KV/Compact", new CompactionRequest { Revision = revision, Physical = true }, CompactionResponse.Parser);
+
+    public static async Task<TResponse> CallAsync<TRequest, TResponse>(GrpcChannel channel, string method, TRequest request, MessageParser<TResponse> parser)
+        where TRequest : class, IMessage<TRequest>
+        where TResponse : class, IMessage<TResponse> => await channel.UnaryAsync("/etcdserverpb." + method, request, parser, Patient);
+
+    /// <summary>Repeats a call until it succeeds.</summary>
+    public static async Task<T> EventuallyAsync<T>(Func<Task<T>> call)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(90));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (true)
+        {
+            try
+            {
+                return await call();
+            }
+            catch (GrpcException) when (!limit.IsCancellationRequested)
+            {
+                await poll.WaitForNextTickAsync();
+            }
+        }
+    }
+
+    public GrpcChannel Connect(int member)
+    {
+        var url = (_tls is null ? "http://" : "https://") + Members[member].Endpoint;
+        var channel = new GrpcChannel([url], new GrpcChannelOptions { Tls = _tls, ConnectTimeout = TimeSpan.FromSeconds(30) });
+        lock (_channels)
+            _channels.Add(channel);
+        return channel;
+    }
+
+    public string Folder(string name) => _folder.Combine(name);
+
+    public void AssertAllLive()
+    {
+        foreach (var member in Members)
+        {
+            var said = member.Process.Errors;
+            var last = said[Math.Max(said.Length - 3000, 0)..];
+            member.Process.HasExited.Should().BeFalse($"no load ends a member, but {member.Name} had {PeakBytes / Mebi} MiB and said: {last}");
+            var failed = said.IndexOf("OutOfMemory", StringComparison.Ordinal);
+            failed.Should().Be(-1, $"{member.Name} stays within its heap, but said: {said[Math.Max(failed, 0)..Math.Min(failed + 2000, said.Length)]}");
+        }
+    }
+
+    public void Dispose()
+    {
+        _ended.Cancel();
+        _ended.Dispose();
+        _channels.ForEach(static channel => channel.Dispose());
+        foreach (var member in Members.Where(static member => member.WasStarted))
+        {
+            if (!member.Process.HasExited)
+                member.KillAsync().GetAwaiter().GetResult();
+            member.Dispose();
+        }
+
+        _groups.ForEach(static group => group.Dispose());
+        _folder.Dispose();
+    }
+
+    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls)
+    {
+        // Other tests keep the machine busy, which is no reason for an election.
+        string[] flags = ["--election-timeout=5000", "--heartbeat-interval=100", "--quota-backend-bytes=-1", .. hasTls ? await TlsFlagsAsync() : []];
+        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, mebibytes.Length, hasTls ? "https" : "http", _ => flags);
+        foreach (var (member, bytes) in members.Zip(mebibytes.Select(static size => size * Mebi)))
+        {
+            if (inGroups)
+                _groups.Add(new ControlGroup(bytes));
+            Members.Add(inGroups ? _groups[^1].Hold(member) : member.With($"--memory-bytes={bytes}"));
+            Members[^1].Start();
+        }
+
+        foreach (var member in Members)
+            await member.UntilReadyAsync();
+        _ = MeasureAsync(_ended.Token);
+    }
+
+    private async Task<string[]> TlsFlagsAsync()
+    {
+        var folder = Directory.CreateDirectory(_folder.Combine("certs")).FullName;
+        await TestCertificates.MakeAsync(folder, "ca");
+        await TestCertificates.MakeAsync(folder, "client", "client");
+        await TestCertificates.MakeAsync(folder, "member", "m", "127.0.0.1,localhost");
+        _tls = new TlsClientOptions { CaFile = $"{folder}/ca.crt", CertificateFile = $"{folder}/client.crt", KeyFile = $"{folder}/client.key" };
+        string[] own = [$"cert-file={folder}/m.crt", $"key-file={folder}/m.key", "client-cert-auth", $"trusted-ca-file={folder}/ca.crt"];
+        return [.. own.Select(static flag => "--" + flag), .. own.Select(static flag => "--peer-" + flag)];
+    }
+
+    private async Task MeasureAsync(CancellationToken ended)
+    {
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (!ended.IsCancellationRequested && await poll.WaitForNextTickAsync(CancellationToken.None))
+        {
+            try
+            {
+                foreach (var member in Members.ToArray())
+                {
+                    var own = File.ReadLines($"/proc/{member.Process.Id}/status").First(static line => line.StartsWith("RssAnon:", StringComparison.Ordinal));
+                    Volatile.Write(ref _peakBytes, Math.Max(PeakBytes, 1024 * long.Parse(own["RssAnon:".Length..^2], CultureInfo.InvariantCulture)));
+                }
+            }
+            catch (Exception gone) when (gone is IOException or InvalidOperationException)
+            {
+                // The member is being restarted, or the test will find that it has ended.
+            }
+        }
+    }
+}
