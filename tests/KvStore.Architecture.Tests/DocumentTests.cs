@@ -15,7 +15,10 @@ public sealed partial class DocumentTests
     ];
 
     /// <summary>Written by a run of their own (./build.sh bench) or by the tests that compare with etcd; a fresh checkout may lack them.</summary>
-    private static readonly string[] _generated = ["docs/BENCHMARKS.md", "docs/COMPATIBILITY.md", "docs/internals/testing/contract.md"];
+    private static readonly string[] _generated =
+    [
+        "docs/BENCHMARKS.md", "docs/BENCHMARKS-RELEASE.md", "docs/BENCHMARKS-TAILS.md", "docs/COMPATIBILITY.md", "docs/internals/testing/contract.md",
+    ];
 
     /// <summary>Counts as <c>wc -w</c> does. Split a page that grows too long by its readers' tasks.</summary>
     [Fact]

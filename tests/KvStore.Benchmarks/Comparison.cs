@@ -31,6 +31,8 @@ internal sealed class Comparison(BenchmarkOptions options)
 
         if (_results.Count + _failed.Count == 0)
             throw new ArgumentException($"no row's name contains '{options.Only}'");
+        if (options is { Page: Page.Comparison, Only.Length: 0 })
+            MarkdownReport.RemoveUnusedCharts(options);
         foreach (var failure in _failed)
             await Console.Error.WriteLineAsync(failure).ConfigureAwait(false);
         return _failed.Count == 0 ? 0 : 1;

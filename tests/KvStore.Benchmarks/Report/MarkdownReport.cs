@@ -50,6 +50,18 @@ internal static class MarkdownReport
         await File.WriteAllTextAsync(options.OutputPath, text.ToString().TrimEnd() + "\n").ConfigureAwait(false);
     }
 
+    /// <summary>Removes the charts that no page beside the written one shows, such as those of groups that were renamed.</summary>
+    public static void RemoveUnusedCharts(BenchmarkOptions options)
+    {
+        var folder = Path.GetDirectoryName(Path.GetFullPath(options.OutputPath))!;
+        var pages = string.Concat(Directory.EnumerateFiles(folder, "*.md").Select(File.ReadAllText));
+        foreach (var chart in Directory.CreateDirectory(Path.Combine(folder, "benchmarks")).GetFiles("*.svg"))
+        {
+            if (!pages.Contains($"benchmarks/{chart.Name}", StringComparison.Ordinal))
+                chart.Delete();
+        }
+    }
+
     private static async Task<string> VersionAsync(string program)
     {
         var lines = (await ChildProcess.RunAsync(program, ["--version"]).ConfigureAwait(false)).Output.Split('\n');
