@@ -26,6 +26,7 @@ usage() {
                                 in their name; needs root on Debian, and installs podman
 ./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
                                 needs Node.js, and installs chromium
+./build.sh test-net8            pack the client, then build and run an application for .NET 8 with it
 ./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
 ./build.sh lint                 check the shell scripts and the workflows; installs shellcheck
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
@@ -204,6 +205,15 @@ test_console() {
   return $status
 }
 
+test_net8() {
+  local projects
+  need_program openssl "for the certificates"
+  mapfile -t projects < <(grep -l Net8.props src/*/*/*.csproj)
+  build src/Apps/KvStore.Server
+  pack_projects "$CACHE/net8-packages" "${projects[@]}"
+  tests/net8/run.sh "$CACHE/net8-packages" "$(version)" "src/Apps/KvStore.Server/bin/$CONFIGURATION/net10.0/kvstore"
+}
+
 # Every file that begins as a shell script does, also those that git does not have yet.
 lint() {
   local scripts
@@ -235,6 +245,7 @@ case "${1:-help}" in
   test) shift; run_tests "$@" ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
+  test-net8) test_net8 ;;
   test-arm64) need_program openssl "for the certificates"; package_arm64; exec tests/machines/arm64.sh artifacts/arm64 ;;
   lint) lint ;;
   simulate) shift; simulate "$@" ;;

@@ -20,15 +20,21 @@ version() {
 # The projects that say IsPackable, and kvctl. They are built in a folder of their own, because only packages contain their commit.
 # The symbols are inside the assemblies: a debugger then needs no symbol server.
 pack() {
+  pack_projects "$CACHE/packages" src/*/*/*.csproj deploy/package/tool/*.csproj
+  ls "$CACHE/packages"
+}
+
+# $1 = the folder for the packages, then projects
+pack_projects() {
   local solution="$CACHE/pack/Packages.slnx" release
   release=$(version)
   say "making the NuGet packages of $release"
-  rm -rf "$CACHE/packages" "$CACHE/pack/publish"
+  rm -rf "$1" "$CACHE/pack/publish"
   mkdir -p "$CACHE/pack"
-  { echo '<Solution>'; printf '<Project Path="../../%s" />\n' src/*/*/*.csproj deploy/package/tool/*.csproj; echo '</Solution>'; } >"$solution"
+  { echo '<Solution>'; printf '<Project Path="../../%s" />\n' "${@:2}"; echo '</Solution>'; } >"$solution"
   KVSTORE_VERSION=$release sdk pack "$solution" --artifacts-path "$CACHE/pack" -p:Packaging=true -p:RunAnalyzers=false -p:UseAppHost=false \
-    -p:DebugType=embedded -p:ContinuousIntegrationBuild=true -p:WarnOnPackingNonPackableProject=false >&2 || die "packing failed"
-  ls "$CACHE/packages"
+    -p:DebugType=embedded -p:ContinuousIntegrationBuild=true -p:WarnOnPackingNonPackableProject=false -p:PackageOutputPath="$1" >&2 ||
+    die "packing failed"
 }
 
 # artifacts/ is replaced only when all of the release is made.

@@ -24,3 +24,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: ./build.sh lint
       - run: ./build.sh test
+      - run: ./build.sh test-net8

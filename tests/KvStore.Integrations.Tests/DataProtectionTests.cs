@@ -4,6 +4,7 @@ using KvStore.Grpc;
 using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 
 namespace KvStore.Integrations.Tests;
 
@@ -32,6 +33,21 @@ public sealed class DataProtectionTests : ApplicationFixture
         Invoking(() => Protector(Impatience).Protect("user")).Should().Throw<CryptographicException>().WithInnerException<GrpcException>();
         await Server.RestartAsync();
         Protector().Unprotect(cookie).Should().Be("user");
+    }
+
+    [Fact]
+    public async Task Outage_DoesNotHoldUpTheStartOfAHost_AndTheKeysAreReadLater()
+    {
+        await Server.StopAsync();
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Services.AddKvClient(new KvClientOptions { Endpoints = [Server.Endpoint], CallTimeout = null }).AddDataProtection().PersistKeysToKvStore();
+        using var host = builder.Build();
+
+        await Task.Run(() => host.StartAsync()).WaitAsync(Patience);
+
+        await Server.RestartAsync();
+        var protector = host.Services.GetDataProtector("test");
+        protector.Unprotect(protector.Protect("user")).Should().Be("user");
     }
 
     [Fact]

@@ -70,6 +70,37 @@ public sealed class KvStoreCacheTests : ApplicationFixture
         (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
     }
 
+    /// <summary>Method: the cancellations are spread over the time of a write, so they hit each of its three calls.</summary>
+    [Fact]
+    public async Task SetAndRemove_Cancelled_LeaveNoEmptyLease()
+    {
+        var month = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromDays(30) };
+        await Cache.SetAsync("key", [], month);
+        for (var i = 0; i < 300; i++)
+        {
+            using var stop = new CancellationTokenSource();
+            var writing = i % 10 == 9 ? Cache.RemoveAsync("key", stop.Token) : Cache.SetAsync("key", [], month, stop.Token);
+            for (var calls = 0; calls < i % 4; calls++)
+                await Client.Kv.GetAsync("any");
+            await stop.CancelAsync();
+            await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        }
+
+        using var patience = new CancellationTokenSource(Patience);
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+        while ((await Client.Lease.ListAsync()).Leases.Count != await Client.Kv.CountAsync(KeyRange.All))
+            await Awaiting(() => pace.WaitForNextTickAsync(patience.Token).AsTask()).Should().NotThrowAsync("each lease must have its key");
+    }
+
+    [Fact]
+    public async Task EmptyKey_IsAKeyLikeAnyOther()
+    {
+        await Cache.SetStringAsync("", "value", Sliding);
+        (await Cache.GetStringAsync("")).Should().Be("value");
+        await Cache.RemoveAsync("");
+        (await Cache.GetStringAsync("")).Should().BeNull();
+    }
+
     [Fact]
     public async Task Set_BadInput_IsRefusedAndChangesNothing()
     {

@@ -132,6 +132,9 @@ public sealed class LeaderServiceTests : ApplicationFixture
         public override long GetTimestamp() => (System.GetElapsedTime(0) + added.GetElapsedTime(0)).Ticks;
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            System.CreateTimer(callback, state, dueTime == Hour / 3 ? Impatience : state is CancellationTokenSource && dueTime > TimeSpan.Zero ? dueTime + Patience : dueTime, period);
+            System.CreateTimer(callback, state, IsOfRenewal(dueTime) ? Impatience : state is CancellationTokenSource && dueTime > TimeSpan.Zero ? dueTime + Patience : dueTime, period);
+
+        /// <summary>The first renewal is earlier by the time that the grant took.</summary>
+        private static bool IsOfRenewal(TimeSpan dueTime) => dueTime > Hour / 4 && dueTime <= Hour / 3;
     }
 }

@@ -40,6 +40,9 @@ internal static class ErrorText
 {
     public static string Of(GrpcException failure)
     {
+        // The client gives a write with an unknown outcome the code Unavailable. etcdctl shows the server's own code.
+        if (failure is { Code: StatusCode.Unavailable, InnerException: GrpcException original } && original.Status.Message == failure.Status.Message)
+            failure = original;
         if (failure.Code == StatusCode.DeadlineExceeded)
             return "context deadline exceeded";
         if (failure.Code == StatusCode.Canceled && !IsEtcds(failure))

@@ -2,6 +2,7 @@ using KvStore.Client;
 using KvStore.Client.DataProtection;
 using Microsoft.AspNetCore.DataProtection.KeyManagement;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 
 // The namespace of the extended type, so that the method is found without another using directive.
 namespace Microsoft.AspNetCore.DataProtection;
@@ -16,8 +17,11 @@ public static class KvStoreDataProtection
     public static IDataProtectionBuilder PersistKeysToKvStore(this IDataProtectionBuilder builder, string prefix = "data-protection/", object? clientKey = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
+        builder.Services.TryAddSingleton<HostStart>();
+        builder.Services.AddHostedService(static provider => provider.GetRequiredService<HostStart>());
         builder.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new KvStoreXmlRepository(provider.GetRequiredKeyedService<IKvClient>(clientKey).Kv, prefix));
+            options.XmlRepository = new KvStoreXmlRepository(
+                provider.GetRequiredKeyedService<IKvClient>(clientKey).Kv, prefix, provider.GetRequiredService<HostStart>()));
         return builder;
     }
 }

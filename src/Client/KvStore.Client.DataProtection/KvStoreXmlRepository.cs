@@ -1,11 +1,17 @@
 using System.Xml;
 using System.Xml.Linq;
+using KvStore.Grpc;
 using Microsoft.AspNetCore.DataProtection.Repositories;
 
 namespace KvStore.Client.DataProtection;
 
 /// <summary>The key ring, with one key of the store for each XML element. The interface is synchronous, so each method blocks its thread.</summary>
-internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix) : IDeletableXmlRepository
+internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart start)
+#if NET9_0_OR_GREATER
+    : IDeletableXmlRepository
+#else
+    : IXmlRepository
+#endif
 {
     /// <summary>A key has about 1,000 characters, and 3,000 if it is encrypted with a certificate. The limit also bounds the nesting.</summary>
     private const int CharactersMax = 32 * 1024;
@@ -20,6 +26,7 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix) : IDeleta
         kv.PutAsync($"{prefix}{friendlyName}.{Guid.NewGuid():N}", xml).GetAwaiter().GetResult();
     }
 
+#if NET9_0_OR_GREATER
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         var all = ReadAll();
@@ -28,9 +35,22 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix) : IDeleta
             kv.DeleteAsync(stored.Key).GetAwaiter().GetResult();
         return true;
     }
+#endif
 
-    private List<StoredElement> ReadAll() =>
-        [.. kv.GetRangeAsync(KeyRange.Prefix(prefix)).GetAwaiter().GetResult().Entries.Select(static entry => new StoredElement(entry.Key, Parse(entry)))];
+    private List<StoredElement> ReadAll()
+    {
+        using var late = new CancellationTokenSource(start.TakeReadTime());
+        try
+        {
+            var stored = kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: late.Token).GetAwaiter().GetResult();
+            return [.. stored.Entries.Select(static entry => new StoredElement(entry.Key, Parse(entry)))];
+        }
+        catch (OperationCanceledException canceled) when (late.IsCancellationRequested)
+        {
+            var status = new GrpcStatus(StatusCode.DeadlineExceeded, "the key ring was not read at the start; it is read again at its first use");
+            throw new GrpcException(status, inner: canceled) { Detail = (canceled.InnerException as GrpcException)?.Detail };
+        }
+    }
 
     /// <summary>A damaged element must not be skipped, because it may be the revocation of a key.</summary>
     private static XElement Parse(KvEntry entry)
@@ -47,7 +67,10 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix) : IDeleta
         }
     }
 
-    private sealed class StoredElement(KvBytes key, XElement element) : IDeletableElement
+    private sealed class StoredElement(KvBytes key, XElement element)
+#if NET9_0_OR_GREATER
+        : IDeletableElement
+#endif
     {
         public KvBytes Key => key;
 

@@ -36,6 +36,7 @@ internal sealed class CallSender : IDisposable
             ConnectTimeout = options.ConnectTimeout,
             KeepAliveTime = options.KeepAliveTime,
             KeepAliveTimeout = options.KeepAliveTimeout,
+            SilenceTimeout = options.SilenceTimeout,
             ReceiveBytesMax = options.ReceiveBytesMax,
             SendBytesMax = options.SendBytesMax,
             OnTrace = options.OnTrace,
@@ -43,6 +44,8 @@ internal sealed class CallSender : IDisposable
             UserAgent = "kvstore-client/0.1",
         });
         _token = new AuthToken(_channel, options);
+        Watches = new SharedStreams(this);
+        CleanUps = new CleanUps(options);
         // etcd's client uses TLS for host:port if it has TLS settings. Released programs with such options rely on clear text.
         if (options.Tls is not null && !Array.Exists(endpoints, static endpoint => endpoint.IsTls))
             Telemetry.Log.TlsUnused(string.Join(", ", Reachability.Endpoints));
@@ -56,25 +59,32 @@ internal sealed class CallSender : IDisposable
 
     public Reachability Reachability { get; }
 
+    public SharedStreams Watches { get; }
+
+    public CleanUps CleanUps { get; }
+
     /// <summary>Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked token.</summary>
     public CancellationToken Disposed { get; }
 
     public Task<TResponse> ReadAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, RepeatRule.IfUnavailable, _options.CallTimeout, cancellationToken);
+        CallAsync(path, request, parser, CallKind.Read, _options.CallTimeout, onDoubt: null, cancellationToken);
 
     public Task<TResponse> WriteAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, RepeatRule.Never, _options.CallTimeout, cancellationToken);
+        CallAsync(path, request, parser, CallKind.Write, _options.CallTimeout, onDoubt: null, cancellationToken);
 
-    /// <summary>Sends a write that may be applied twice without harm.</summary>
+    /// <summary>
+    /// Sends a write that may be applied twice without harm. <paramref name="onDoubt"/> is called for each attempt with an unknown outcome. Such an
+    /// attempt may be applied at any later time, for example when a frozen member wakes up.
+    /// </summary>
     public Task<TResponse> WriteIdempotentAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+        string path, TRequest request, MessageParser<TResponse> parser, Action? onDoubt, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        CallAsync(path, request, parser, RepeatRule.IfUnavailable, _options.CallTimeout, cancellationToken);
+        CallAsync(path, request, parser, CallKind.IdempotentWrite, _options.CallTimeout, onDoubt, cancellationToken);
 
     /// <summary>Sends a write that waits for other clients (a lock, an election). It has no time limit.</summary>
     public async Task<TResponse> WaitAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
@@ -84,7 +94,7 @@ internal sealed class CallSender : IDisposable
         using var end = new WaitEnd(cancellationToken, Disposed);
         try
         {
-            return await CallAsync(path, request, parser, RepeatRule.Never, timeout: null, end.Token).ConfigureAwait(false);
+            return await CallAsync(path, request, parser, CallKind.Write, timeout: null, onDoubt: null, end.Token).ConfigureAwait(false);
         }
         catch (Exception ended) when (end.Replace(ended) is { } replaced)
         {
@@ -114,7 +124,7 @@ internal sealed class CallSender : IDisposable
         }
     }
 
-    /// <summary>Sends a call with a stream of answers. Until the first answer, it is sent again by the rules of a write.</summary>
+    /// <summary>Sends a read with a stream of answers. Until the first answer, it is sent again if its connection is lost.</summary>
     public IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
         string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
@@ -126,7 +136,7 @@ internal sealed class CallSender : IDisposable
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var repeats = new CallRepeats(this, RepeatRule.Never, _options.CallTimeout, _options.Time.GetTimestamp());
+        var repeats = new CallRepeats(this, RepeatRule.IfUnavailable, _options.CallTimeout, _options.Time.GetTimestamp());
         ServerStreamingCall<TResponse>? stream = null;
         string? token = null;
         try
@@ -147,7 +157,8 @@ internal sealed class CallSender : IDisposable
                 catch (GrpcException failure)
                 {
                     // Without a time limit, a backup of a member that is down would wait for ever instead of failing.
-                    if (hasBegun || (failure.NeverSent && _options.CallTimeout is null))
+                    var isStatusOfServer = failure is { Code: StatusCode.Unavailable, InnerException: null } && failure.Message != NotForLearners;
+                    if (hasBegun || isStatusOfServer || (failure.NeverSent && _options.CallTimeout is null))
                         throw Reachability.Explained(failure);
                     stream?.Dispose();
                     stream = null;
@@ -228,7 +239,7 @@ internal sealed class CallSender : IDisposable
         timeout is { } limit ? TimeSpan.FromTicks(Math.Max(0, Math.Max(0, limit.Ticks) - _options.Time.GetElapsedTime(started).Ticks)) : null;
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, RepeatRule repeat, TimeSpan? timeout, CancellationToken cancellationToken)
+        string path, TRequest request, MessageParser<TResponse> parser, CallKind kind, TimeSpan? timeout, Action? onDoubt, CancellationToken cancellationToken)
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
@@ -236,10 +247,14 @@ internal sealed class CallSender : IDisposable
         var observed = Telemetry.Observe(path);
         CallRepeats? repeats = null;
         string? token = null;
+        var isInDoubt = false;
+        // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is faster.
+        var patience = kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence ? LongTimes.Pause(silence) : (TimeSpan?)null;
         try
         {
             while (true)
             {
+                var isImpatient = patience < (Remaining(started, timeout) ?? TimeSpan.MaxValue);
                 try
                 {
                     if (timeout <= TimeSpan.Zero)
@@ -250,7 +265,7 @@ internal sealed class CallSender : IDisposable
                     var call = new CallOptions
                     {
                         Headers = HeadersWith(token, traceParent: observed?.TraceParent),
-                        Timeout = Remaining(started, timeout),
+                        Timeout = isImpatient ? patience : Remaining(started, timeout),
                         OnSending = observed is null ? null : observed.OnSending,
                     };
                     var answer = await _channel.UnaryAsync(path, request, parser, call, cancellationToken).ConfigureAwait(false);
@@ -260,19 +275,41 @@ internal sealed class CallSender : IDisposable
                 catch (GrpcException failure)
                 {
                     observed?.EndAttempt(failure);
-                    repeats ??= new CallRepeats(this, repeat, timeout, started);
-                    await repeats.PauseOrThrowAsync(path, failure, token, cancellationToken).ConfigureAwait(false);
+                    if (kind != CallKind.Read && !WriteOutcomes.IsRefusal(failure, request))
+                    {
+                        isInDoubt = true;
+                        onDoubt?.Invoke();
+                    }
+
+                    var isOverdue = isImpatient && failure is { Code: StatusCode.DeadlineExceeded, IsOfLogIn: false };
+                    patience = isOverdue ? LongTimes.Pause(2 * patience!.Value) : patience;
+                    repeats ??= new CallRepeats(this, kind == CallKind.Write ? RepeatRule.Never : RepeatRule.IfUnavailable, timeout, started);
+                    await repeats.PauseOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken).ConfigureAwait(false);
                 }
             }
         }
+        catch (GrpcException failure) when (isInDoubt && !WriteOutcomes.SaysUnknown(failure))
+        {
+            var unknown = WriteOutcomes.AsUnknown(failure);
+            Report(path, unknown, observed);
+            throw unknown;
+        }
         catch (Exception failure)
         {
-            // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
-            var isOutage = failure is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded } or GrpcException { IsOfLogIn: true };
-            Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, WithEndpoint(failure));
-            observed?.End(failure);
+            Report(path, failure, observed);
             throw;
         }
+    }
+
+    private static GrpcException Overdue(GrpcException late) =>
+        new(new GrpcStatus(StatusCode.Unavailable, "the member did not answer in time"), inner: late) { NeverSent = late.NeverSent, Endpoint = late.Endpoint };
+
+    private void Report(string path, Exception failure, ObservedCall? observed)
+    {
+        // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
+        var isOutage = failure is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded } or GrpcException { IsOfLogIn: true };
+        Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, WithEndpoint(failure));
+        observed?.End(failure);
     }
 
     /// <summary>A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.</summary>
@@ -291,5 +328,12 @@ internal sealed class CallSender : IDisposable
         if (traceParent is not null)
             headers.Add("traceparent", traceParent);
         return headers;
+    }
+
+    private enum CallKind
+    {
+        Read,
+        Write,
+        IdempotentWrite,
     }
 }

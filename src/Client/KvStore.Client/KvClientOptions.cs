@@ -47,6 +47,13 @@ public sealed record KvClientOptions
     /// <summary>How long to wait for the answer to a ping before closing the connection.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(6);
 
+    /// <summary>
+    /// How long a member may send nothing while calls wait for it. After half of this time, the client sends a health check. If that gets no answer
+    /// either, but another member or connection answers, reads, watches and locks continue there, and open writes fail with an unknown outcome. Null: only pings
+    /// detect lost members.
+    /// </summary>
+    public TimeSpan? SilenceTimeout { get; init => field = OrNone(value); } = TimeSpan.FromSeconds(3);
+
     /// <summary>Maximum size of a response, in bytes.</summary>
     public int ReceiveBytesMax { get; init; } = int.MaxValue;
 

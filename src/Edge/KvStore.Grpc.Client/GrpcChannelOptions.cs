@@ -31,6 +31,12 @@ public sealed record GrpcChannelOptions
     /// <summary>Close the connection when a ping is not answered for this long.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
+    /// <summary>
+    /// Close a connection on which nothing arrives for this long, although a health check was sent, if another endpoint or a new
+    /// connection answers. Its calls end with `Unavailable`. Null: only pings detect silent servers.
+    /// </summary>
+    public TimeSpan? SilenceTimeout { get; init; }
+
     /// <summary>Maximum number of repeats after `Unavailable`, as in etcd's client.</summary>
     public int RepeatsMax { get; init; } = 100;
 

@@ -103,6 +103,9 @@ public sealed class GrpcProxy : IAsyncDisposable
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, stop);
         try
         {
+            // Clients probe a quiet connection with this call. They must hear from the proxy even if its member is silent.
+            if (call.Method.Path == Paths.HealthCheck)
+                await context.WriteResponseHeadersAsync(global::Grpc.Core.Metadata.Empty).ConfigureAwait(false);
             // Requests are copied, because a cancelled call to a member may still read them when the web server reuses their memory.
             return new EncodedAnswer
             {

@@ -58,6 +58,17 @@ public sealed class SessionTests(Members members)
         (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.NotRenewed);
     }
 
+    [Fact]
+    public async Task Session_DisposedByACallbackOfItsLoss_Ends()
+    {
+        var client = members.Connect(Members.Ours);
+        var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(600));
+        var disposed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        session.Lost.Register(() => disposed.SetResult(Task.Run(async () => await session.DisposeAsync()).Wait(Limits.Patience)));
+        client.Dispose();
+        (await disposed.Task).Should().BeTrue();
+    }
+
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Orphan_LivesOutItsTime(string which)

@@ -133,6 +133,22 @@ public sealed class ConfigurationFailureTests
         await UntilNameAsync(root, "second");
     }
 
+    [Fact]
+    public async Task Dispose_ByAListener_Returns()
+    {
+        await using var server = await KvStoreTestServer.StartAsync();
+        using var client = new KvClient(server.Endpoint);
+        var root = Build(server.Endpoint, TimeProvider.System, onFailure: null);
+        var disposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        root.GetReloadToken().RegisterChangeCallback(_ =>
+        {
+            root.Dispose();
+            disposed.SetResult();
+        }, state: null);
+        await client.Kv.PutAsync("app/Name", "first");
+        await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Limits.Patience);
+    }
+
     private static ConfigurationRoot Build(string endpoint, TimeProvider time, Action<Exception>? onFailure) =>
         (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions
         {

@@ -30,7 +30,6 @@ public sealed class ClosingServerTests : IDisposable
         (await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>()).Which.Status.Message.Should().Contain(text);
     }
 
-    /// <summary>With the same code in RST_STREAM, the call ends with ResourceExhausted (<see cref="OddAnswerTests"/>).</summary>
     [Fact]
     public async Task GoAway_IsALostConnection()
     {

@@ -37,7 +37,6 @@ public sealed class OddAnswerTests : IAsyncLifetime
     [Theory]
     [InlineData("/no/Status", StatusCode.Internal, "server closed the stream without sending trailers")]
     [InlineData("/no/End", StatusCode.Internal, "unexpected EOF")]
-    [InlineData("/a/Reset", StatusCode.ResourceExhausted, "stream terminated by RST_STREAM with error code: ENHANCE_YOUR_CALM")]
     [InlineData("/too/Long", StatusCode.ResourceExhausted, "grpc: received message larger than max (3 vs. 2)")]
     [InlineData("/a/Page", StatusCode.Unavailable, "unexpected HTTP status code received from server: 503; transport: received unexpected content-type \"text/html\"")]
     public async Task Call_AnsweredOddly_SaysSoAsEtcdsClient(string path, StatusCode code, string text)
@@ -52,6 +51,15 @@ public sealed class OddAnswerTests : IAsyncLifetime
             }
         }).Should().ThrowExactlyAsync<GrpcException>()).Which;
         streamed.Status.Should().Be(new GrpcStatus(code, text));
+    }
+
+    /// <summary>gRPC maps this reset to ResourceExhausted, which callers would take for a refusal.</summary>
+    [Fact]
+    public async Task Call_WhoseStreamIsReset_IsUnavailable()
+    {
+        var reset = (await Awaiting(() => _channel.UnaryAsync("/a/Reset", default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        (reset.Code, reset.NeverSent).Should().Be((StatusCode.Unavailable, false));
+        reset.Message.Should().Contain("ENHANCE_YOUR_CALM");
     }
 
     private static async Task AnswerAsync(HttpContext http)

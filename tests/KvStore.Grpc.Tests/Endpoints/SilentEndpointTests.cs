@@ -97,7 +97,7 @@ public sealed class SilentEndpointTests : IDisposable
         // It said the preface and no more; a server ends it in time, and a put must not be what finds out.
         var time = new ManualTime();
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
-        using var endpoint = new Endpoint(EndpointName.Parse(host.Endpoint), new GrpcChannelOptions { Time = time });
+        using var endpoint = new Endpoint(EndpointName.Parse(host.Endpoint), new GrpcChannelOptions { Time = time }, []);
         endpoint.IsReady.Should().BeFalse();
         await endpoint.ConnectAsync().WaitAsync(Patience);
         endpoint.IsReady.Should().BeTrue();

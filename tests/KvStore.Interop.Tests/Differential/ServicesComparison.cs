@@ -92,7 +92,7 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     {
         var isDropped = request.Message is MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest
             // The second when the reset of the stream overtakes the answer; etcdctl shows either.
-            && error is "DeadlineExceeded: context deadline exceeded" or "Canceled: stream terminated by RST_STREAM with error code: CANCEL";
+            && (error == "DeadlineExceeded: context deadline exceeded" || error.Contains("error code 'CANCEL'", StringComparison.Ordinal));
         if (isDropped)
             Count(_byDesign, 24);
         return isDropped;

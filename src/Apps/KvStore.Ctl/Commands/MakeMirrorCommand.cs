@@ -204,7 +204,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         var request = new WatchCreateRequest { Key = range.Key, RangeEnd = range.End, StartRevision = begin, Fragment = true };
         await foreach (var answer in source.Watch.Open(request).ReadAllAsync(stopping).ConfigureAwait(false))
         {
-            if (answer.CompactRevision != 0)
+            if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))
                 throw new CtlException(ExitCode.Error, "etcdserver: mvcc: required revision has been compacted");
             if (answer.Canceled)
                 throw new CtlException(ExitCode.Error, answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : "watch is canceled by the server");

@@ -150,7 +150,7 @@ internal static class WatchCommand
 
     private static string Reason(WatchResponse answer)
     {
-        if (answer.CompactRevision != 0)
+        if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))
             return Compacted;
         return answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : Future;
     }

@@ -17,6 +17,9 @@ internal static class GrpcProxySettings
     private const int SendBytesDefault = 2 * 1024 * 1024;
     private static readonly TimeSpan _pingTimeMin = TimeSpan.FromSeconds(10);
 
+    /// <summary>As in the .NET client.</summary>
+    private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(3);
+
     public static void Check(ProxyCommandLine line)
     {
         var registers = line.Get(ResolverPrefix).Length > 0;
@@ -75,6 +78,7 @@ internal static class GrpcProxySettings
             ReceiveBytesMax = SizeOr(line.Get(MaxRecvBytes), int.MaxValue),
             KeepAliveTime = line.Get(DialKeepaliveTime) is { Ticks: > 0 } silence ? (silence > _pingTimeMin ? silence : _pingTimeMin) : null,
             KeepAliveTimeout = line.Get(DialKeepaliveTimeout) is { Ticks: > 0 } timeout ? timeout : new GrpcChannelOptions().KeepAliveTimeout,
+            SilenceTimeout = _silenceTimeout,
             OnDialed = WarnOfFailures(logger),
             OnTrace = line.Get(Debug) ? trace => logger.DebugEvent("connection to members", ("event", trace)) : null,
         },

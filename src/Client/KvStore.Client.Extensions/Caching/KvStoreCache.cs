@@ -10,13 +10,16 @@ namespace KvStore.Client.Extensions;
 /// A distributed cache with one lease for each entry that expires. Reading a sliding entry renews its lease, which makes no new revision.
 /// Renewals and changes of leader extend a lease, so an absolute deadline is also stored with the value, and each reader checks it.
 /// </summary>
-internal sealed class KvStoreCache(IKvClient client, TimeProvider time) : IBufferDistributedCache
+internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvider time) : IBufferDistributedCache
 {
     /// <summary>etcd's longest lease, about 285 years.</summary>
     private static readonly TimeSpan LeaseMax = TimeSpan.FromSeconds(9_000_000_000);
 
     /// <summary>The default encoding replaces invalid characters, so two different keys could share an entry.</summary>
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+
+    // A mock of the client may have no options.
+    private readonly CleanUps _cleanUps = new(client.Options ?? new KvClientOptions { Endpoints = [] });
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default) => (await ReadAsync(key, token).ConfigureAwait(false))?.Value.ToArray();
 
@@ -40,29 +43,13 @@ internal sealed class KvStoreCache(IKvClient client, TimeProvider time) : IBuffe
     {
         var name = Encode(key);
         var (entry, timeToLive) = Plan(value, options);
+        token.ThrowIfCancellationRequested();
         var lease = timeToLive is { } life ? await client.Lease.GrantAsync(life, token).ConfigureAwait(false) : default;
-        try
-        {
-            var put = await client.Kv.PutAsync(name, entry.Encode(), new PutOptions { Lease = lease, WithPrevious = true }, token).ConfigureAwait(false);
-            await RevokeAsync(LeaseOf(put.Previous), token).ConfigureAwait(false);
-        }
-        catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
-        {
-            // The new value expired before it was written. It still replaces the old one.
-            await RemoveAsync(key, token).ConfigureAwait(false);
-        }
-        catch (GrpcException refused) when (refused.Code is StatusCode.InvalidArgument or StatusCode.ResourceExhausted or StatusCode.PermissionDenied)
-        {
-            await RevokeAsync(lease, token).ConfigureAwait(false);
-            throw;
-        }
+        await CleanUps.UntilCanceledAsync(PutAsync(name, entry, lease, token), token).ConfigureAwait(false);
     }
 
-    public async Task RemoveAsync(string key, CancellationToken token = default)
-    {
-        var deleted = await client.Kv.DeleteAsync(Encode(key), withPrevious: true, token).ConfigureAwait(false);
-        await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
-    }
+    public async Task RemoveAsync(string key, CancellationToken token = default) =>
+        await CleanUps.UntilCanceledAsync(DeleteAsync(Encode(key), token), token).ConfigureAwait(false);
 
     // The client has no synchronous calls, so these methods block their thread.
 
@@ -109,28 +96,49 @@ internal sealed class KvStoreCache(IKvClient client, TimeProvider time) : IBuffe
         return (new CacheEntry(slides, (now.UtcTicks + absolute?.Ticks) ?? CacheEntry.NoDeadline, value), slides ? sliding : absolute);
     }
 
-    /// <summary>Without this, a key that is written often would leave many empty leases in the members' memory.</summary>
-    private async Task RevokeAsync(LeaseId lease, CancellationToken token)
+    // These two go on after a cancellation, because only their answers name the lease that has become empty.
+
+    private async Task PutAsync(KvBytes name, CacheEntry entry, LeaseId lease, CancellationToken token)
     {
         try
         {
-            if (!lease.IsNone)
-                await client.Lease.RevokeAsync(lease, token).ConfigureAwait(false);
+            var options = new PutOptions { Lease = lease, WithPrevious = true };
+            var put = await _cleanUps.LingerAsync(ending => client.Kv.PutAsync(name, entry.Encode(), options, ending), token).ConfigureAwait(false);
+            await RevokeAsync(LeaseOf(put.Previous), token).ConfigureAwait(false);
+        }
+        catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
+        {
+            // The new value expired before it was written. It still replaces the old one.
+            await DeleteAsync(name, token).ConfigureAwait(false);
         }
         catch (Exception failed) when (failed is GrpcException or OperationCanceledException)
         {
-            // The lease has no key and expires by itself.
+            // If the value was written after all, it ends with its lease. The caller has waited for an outage already.
+            var isOutage = failed is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded };
+            await RevokeAsync(lease, isOutage ? new CancellationToken(canceled: true) : token).ConfigureAwait(false);
+            throw;
         }
     }
+
+    private async Task DeleteAsync(KvBytes name, CancellationToken token)
+    {
+        var deleted = await _cleanUps.LingerAsync(ending => client.Kv.DeleteAsync(name, withPrevious: true, ending), token).ConfigureAwait(false);
+        await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
+    }
+
+    /// <summary>Without this, a key that is written often would leave many empty leases in the members' memory. The token ends only the wait.</summary>
+    private Task RevokeAsync(LeaseId lease, CancellationToken token) =>
+        lease.IsNone ? Task.CompletedTask : _cleanUps.WaitAsync(_cleanUps.RevokeAsync(client.Lease, lease), lease, token);
 
     /// <summary>The lease of a value that another program wrote may have other keys, so it is left alone.</summary>
     private static LeaseId LeaseOf(KvEntry? stored) => stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
 
     private static TimeSpan? Capped(TimeSpan? life) => life > LeaseMax ? LeaseMax : life;
 
-    private static KvBytes Encode(string key)
+    /// <summary>The empty key is valid in a cache, but not in a view with a prefix. So the cache adds its prefix itself.</summary>
+    private KvBytes Encode(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return StrictUtf8.GetBytes(key);
+        return KvBytes.FromBytes([.. prefix.Span, .. StrictUtf8.GetBytes(key)]);
     }
 }

@@ -19,6 +19,6 @@ public static class KvStoreCacheServices
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return services.AddSingleton<IDistributedCache>(provider => new KvStoreCache(
-            provider.GetRequiredKeyedService<IKvClient>(clientKey).WithPrefix(prefix), provider.GetService<TimeProvider>() ?? TimeProvider.System));
+            provider.GetRequiredKeyedService<IKvClient>(clientKey), prefix, provider.GetService<TimeProvider>() ?? TimeProvider.System));
     }
 }

@@ -78,12 +78,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         if (_closing.IsCancellationRequested)
             return;
         _closing.Cancel();
-        Task follower;
+        // It does not wait for the follower, because a listener that the follower runs may be the caller, or may wait for the caller.
         lock (_gate)
-            follower = _follower;
-        // This does not take long. After it, the client is no longer used.
-        follower.GetAwaiter().GetResult();
-        _followerStop?.Dispose();
+            _followerStop?.Dispose();
         _ownClient?.Dispose();
         _closing.Dispose();
     }
@@ -125,7 +122,13 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
     }
 
-    private void Warn(Exception failed) => _log?.LogWarning("Cannot load the configuration with the prefix {Prefix}: {Reason}", _options.Prefix, failed.Message);
+    private void Warn(Exception failed)
+    {
+        if (failed is CompactedException)
+            _log?.LogWarning("Loading the configuration with the prefix {Prefix} again: {Reason}", _options.Prefix, failed.Message);
+        else
+            _log?.LogWarning("Cannot load the configuration with the prefix {Prefix}: {Reason}", _options.Prefix, failed.Message);
+    }
 
     private async Task<RangeResult> ReadInTimeAsync()
     {
@@ -196,9 +199,11 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 loaded = null;
                 await WatchAsync(revision, stop).ConfigureAwait(false);
             }
-            catch (CompactedException)
+            catch (CompactedException missed)
             {
                 // The watch missed changes, so all keys are read again.
+                if (missed.IsStoreReplaced)
+                    Report(missed, isNew: true);
             }
             catch (Exception failed)
             {

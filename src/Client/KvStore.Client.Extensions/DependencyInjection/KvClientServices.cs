@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using System.Runtime.CompilerServices;
 using KvStore.Client;
 using KvStore.Client.Extensions;
 using Microsoft.Extensions.Configuration;
@@ -32,7 +31,9 @@ public static class KvClientServices
         services.AddKvClient(section.GetKvClientOptions());
 
     /// <summary>Registers a client as a keyed service.</summary>
-    [OverloadResolutionPriority(1)] // so that `new() { … }` as the argument is not ambiguous
+#if NET9_0_OR_GREATER
+    [System.Runtime.CompilerServices.OverloadResolutionPriority(1)] // so that `new() { … }` as the argument is not ambiguous
+#endif
     public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, KvClientOptions options) =>
         services.AddKeyedKvClient(key, _ => options);
 

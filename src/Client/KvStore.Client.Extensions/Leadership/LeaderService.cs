@@ -128,8 +128,12 @@ public abstract class LeaderService : BackgroundService
             var read = await _client.Kv.GetRangeAsync(leadership.Key, cancellationToken: cancellationToken).ConfigureAwait(false);
             if (read.Entries is not [var key] || key.CreateRevision != leadership.Fence)
                 return false;
-            await _client.Watch.WatchAsync(leadership.Key, new WatchOptions { From = read.Revision.Next }, cancellationToken)
-                .AnyAsync(static batch => !batch.IsProgress, cancellationToken).ConfigureAwait(false);
+            var later = new WatchOptions { From = read.Revision.Next };
+            await foreach (var batch in _client.Watch.WatchAsync(leadership.Key, later, cancellationToken).ConfigureAwait(false))
+            {
+                if (!batch.IsProgress)
+                    break;
+            }
         }
         catch (CompactedException)
         {

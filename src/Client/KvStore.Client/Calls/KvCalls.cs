@@ -27,7 +27,7 @@ public sealed class KvCalls : IKvCalls
     public async Task<KvEntry?> GetAsync(KvBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
         var request = new RangeRequest { Key = key.ToByteString(), Revision = options?.AtRevision.Value ?? 0, Serializable = options?.IsSerializable ?? false };
-        var answer = _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
+        var answer = Received(await SendAsync(request, cancellationToken).ConfigureAwait(false));
         return answer.Kvs.Count == 0 ? null : KvEntry.Of(answer.Kvs[0]);
     }
 
@@ -103,7 +103,7 @@ public sealed class KvCalls : IKvCalls
 
     /// <inheritdoc />
     public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default) =>
-        _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
+        Received(await SendAsync(request, cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
     public async IAsyncEnumerable<RangeResponse> RangeStreamAsync(RangeRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
@@ -139,6 +139,16 @@ public sealed class KvCalls : IKvCalls
         _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
 
     internal static bool IsReadOnly(TxnRequest request) => request.Success.Concat(request.Failure).All(IsReadOnly);
+
+    /// <summary>Sends a transaction that may be applied twice without harm, as <see cref="CallSender.WriteIdempotentAsync"/> does.</summary>
+    internal async Task<TxnResponse> TxnIdempotentAsync(TxnRequest request, Action? onDoubt, CancellationToken cancellationToken) => _prefix.Strip(
+        await _sender.WriteIdempotentAsync(Service + "Txn", _prefix.Add(request), TxnResponse.Parser, onDoubt, cancellationToken).ConfigureAwait(false));
+
+    private RangeResponse Received(RangeResponse answer)
+    {
+        _sender.Watches.Revisions.LastRead = answer.Header?.Revision ?? 0;
+        return _prefix.Strip(answer);
+    }
 
     private Task<RangeResponse> SendAsync(RangeRequest request, CancellationToken cancellationToken) =>
         _sender.ReadAsync(Service + "Range", _prefix.Add(request), RangeResponse.Parser, cancellationToken);

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
@@ -30,7 +31,8 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <inheritdoc />
     public async Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
-        var answer = await GrantAsync(new LeaseGrantRequest { TTL = timeToLive == Timeout.InfiniteTimeSpan ? TtlSecondsMax : Seconds(timeToLive) }, cancellationToken).ConfigureAwait(false);
+        var seconds = timeToLive == Timeout.InfiniteTimeSpan ? TtlSecondsMax : Seconds(timeToLive);
+        var answer = await GrantOwnedAsync(seconds, cancellationToken).ConfigureAwait(false);
         return new LeaseId(answer.ID);
     }
 
@@ -106,6 +108,7 @@ public sealed class LeaseCalls : ILeaseCalls
     {
         var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
         var (refusals, pauses) = (0, 0);
+        var period = Timeout.InfiniteTimeSpan;
         for (var isRefused = false; ;)
         {
             using var stream = Open(token, cancellationToken);
@@ -114,7 +117,9 @@ public sealed class LeaseCalls : ILeaseCalls
                 LeaseKeepAliveResponse? answer;
                 try
                 {
-                    answer = await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
+                    answer = await RenewWithinAsync(stream, id, period, cancellationToken).ConfigureAwait(false);
+                    // The next member gets more time, because the whole cluster may be slow.
+                    period = answer is null && period > TimeSpan.Zero ? LongTimes.Pause(2 * period) : period;
                 }
                 catch (GrpcException refused) when (!isRefused && _sender.Token.Mends(refused.Message, token))
                 {
@@ -134,7 +139,8 @@ public sealed class LeaseCalls : ILeaseCalls
                 if (answer.TTL <= 0)
                     yield break;
                 yield return answer;
-                await Task.Delay(LongTimes.Pause(TimeSpan.FromSeconds(answer.TTL / 3.0)), _sender.Options.Time, cancellationToken).ConfigureAwait(false);
+                period = LongTimes.Pause(TimeSpan.FromSeconds(answer.TTL / 3.0));
+                await Task.Delay(period, _sender.Options.Time, cancellationToken).ConfigureAwait(false);
             }
 
             await _sender.PauseAsync(refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
@@ -142,6 +148,47 @@ public sealed class LeaseCalls : ILeaseCalls
     }
 
     internal static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
+
+    /// <summary>
+    /// Creates a lease with an ID that the client chooses. So the call can be repeated, and a lease that its caller does not get can be revoked.
+    /// </summary>
+    internal async Task<LeaseGrantResponse> GrantOwnedAsync(long seconds, CancellationToken cancellationToken)
+    {
+        var request = new LeaseGrantRequest { TTL = seconds, ID = Random.Shared.NextInt64(1, long.MaxValue) };
+        var isInDoubt = false;
+        var granting = _sender.CleanUps.LingerAsync(ending => GrantOnceAsync(request, () => isInDoubt = true, ending), cancellationToken);
+        try
+        {
+            await CleanUps.UntilCanceledAsync(granting, cancellationToken).ConfigureAwait(false);
+            return await granting.ConfigureAwait(false);
+        }
+        catch
+        {
+            _ = RevokeUnownedAsync();
+            throw;
+        }
+
+        async Task RevokeUnownedAsync()
+        {
+            await ((Task)granting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (granting.IsCompletedSuccessfully || isInDoubt)
+                await _sender.CleanUps.RevokeAsync(this, new LeaseId(request.ID)).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Revokes a lease, for a caller that only wants it gone.</summary>
+    internal async Task RevokeIdempotentAsync(LeaseId lease)
+    {
+        try
+        {
+            await _sender.WriteIdempotentAsync(
+                Service + "LeaseRevoke", new LeaseRevokeRequest { ID = lease.Value }, LeaseRevokeResponse.Parser, onDoubt: null, default).ConfigureAwait(false);
+        }
+        catch (GrpcException gone) when (gone.Status.Message == NotFound)
+        {
+            // An earlier attempt has revoked it, or it has expired.
+        }
+    }
 
     /// <summary>Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.</summary>
     internal async Task<LeaseKeepAliveResponse?> TryRenewAsync(long id, CancellationToken cancellationToken)
@@ -156,6 +203,49 @@ public sealed class LeaseCalls : ILeaseCalls
         {
             using var stream = Open(await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false), cancellationToken);
             return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<LeaseGrantResponse> GrantOnceAsync(LeaseGrantRequest request, Action onDoubt, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                return await _sender.WriteIdempotentAsync(Service + "LeaseGrant", request, LeaseGrantResponse.Parser, onDoubt, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+            catch (GrpcException exists) when (exists.Status.Message == EtcdErrors.LeaseExists.Text)
+            {
+                // An earlier attempt has created it. A renewal gives it its full time, and tells that time.
+            }
+
+            try
+            {
+                var renewed = await KeepAliveOnceAsync(request.ID, cancellationToken).ConfigureAwait(false);
+                return new LeaseGrantResponse { Header = renewed.Header, ID = request.ID, TTL = renewed.TTL };
+            }
+            catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
+            {
+                // The old ID may belong to a revocation that is still on its way.
+                request.ID = Random.Shared.NextInt64(1, long.MaxValue);
+            }
+        }
+    }
+
+    /// <summary>Null also if the answer does not come in time, so that the lease can still be renewed at another member.</summary>
+    private async Task<LeaseKeepAliveResponse?> RenewWithinAsync(
+        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long id, TimeSpan limit, CancellationToken cancellationToken)
+    {
+        using var late = new CancellationTokenSource(limit, _sender.Options.Time);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
+        try
+        {
+            return await RenewAsync(stream, id, ending.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return null;
         }
     }
 

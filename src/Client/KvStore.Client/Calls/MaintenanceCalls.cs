@@ -29,6 +29,7 @@ public sealed class MaintenanceCalls : IMaintenanceCalls
             Service + "Alarm",
             new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm },
             AlarmResponse.Parser,
+            onDoubt: null,
             cancellationToken);
 
     /// <inheritdoc />

@@ -18,7 +18,7 @@ public static class Elections
     /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
     public static async Task<Leadership> CampaignAsync(this Session session, KvBytes election, KvBytes value, CancellationToken cancellationToken = default)
     {
-        var queue = new SessionQueue(session, election);
+        var queue = new SessionQueue(session, election, ownsSession: false);
         var entry = await queue.WaitAsync(value, cancellationToken).ConfigureAwait(false);
         return new Leadership(session, queue, entry);
     }

@@ -35,13 +35,18 @@ public sealed class HeldLock : IHeldLock
     /// <inheritdoc />
     public CancellationToken Lost { get; }
 
-    /// <summary>Releases the lock. The next client in the queue gets it.</summary>
+    /// <summary>
+    /// Releases the lock. The next client in the queue gets it. In an outage this returns after five seconds, and the client keeps trying in the
+    /// background.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isReleased, 1) != 0)
             return;
-        await _queue.LeaveAsync().ConfigureAwait(false);
+        // Revoking the lease deletes the key.
         if (_ownsSession)
             await _session.DisposeAsync().ConfigureAwait(false);
+        else
+            await _queue.LeaveAsync().ConfigureAwait(false);
     }
 }

@@ -1,5 +1,4 @@
 using KvStore.Primitives;
-using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
 
@@ -9,14 +8,12 @@ namespace KvStore.Client;
 /// </summary>
 public sealed class Leadership : ILeadership
 {
-    private readonly Session _session;
     private readonly SessionQueue _queue;
     private readonly SessionQueueEntry _entry;
     private int _isResigned;
 
     internal Leadership(Session session, SessionQueue queue, SessionQueueEntry entry)
     {
-        _session = session;
         _queue = queue;
         _entry = entry;
         Lost = session.Lost;
@@ -37,17 +34,11 @@ public sealed class Leadership : ILeadership
     /// <inheritdoc />
     public async Task ProclaimAsync(KvBytes value, CancellationToken cancellationToken = default)
     {
-        var request = new TxnRequest
-        {
-            Compare = { _entry.IsHeld.Compare },
-            Success = { Operation.Put(Key, value, new PutOptions { Lease = _session.Lease }).Request },
-        };
-        var answer = await _queue.RepeatAsync(() => _session.Client.Kv.TxnAsync(request, cancellationToken), cancellationToken).ConfigureAwait(false);
-        if (!answer.Succeeded)
+        if (!await _queue.TryChangeAsync(value, cancellationToken).ConfigureAwait(false))
             throw _queue.Gone();
     }
 
-    /// <summary>Resigns. The next candidate becomes the leader.</summary>
+    /// <summary>Resigns. The next candidate becomes the leader. An outage is handled as by <see cref="HeldLock.DisposeAsync"/>.</summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isResigned, 1) == 0)

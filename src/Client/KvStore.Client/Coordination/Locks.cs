@@ -42,7 +42,7 @@ public static class Locks
     /// <inheritdoc cref="LockAsync(Session, KvBytes, CancellationToken)" />
     public static async Task<HeldLock?> TryLockAsync(this Session session, KvBytes name, CancellationToken cancellationToken = default)
     {
-        var queue = new SessionQueue(session, name);
+        var queue = new SessionQueue(session, name, ownsSession: false);
         return await queue.TryAsync(KvBytes.Empty, cancellationToken).ConfigureAwait(false) is { } entry
             ? new HeldLock(session, queue, entry, ownsSession: false)
             : null;
@@ -50,7 +50,7 @@ public static class Locks
 
     private static async Task<HeldLock> WaitAsync(Session session, KvBytes name, bool ownsSession, CancellationToken cancellationToken)
     {
-        var queue = new SessionQueue(session, name);
+        var queue = new SessionQueue(session, name, ownsSession);
         var entry = await queue.WaitAsync(KvBytes.Empty, cancellationToken).ConfigureAwait(false);
         return new HeldLock(session, queue, entry, ownsSession);
     }

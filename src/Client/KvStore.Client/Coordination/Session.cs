@@ -1,6 +1,5 @@
 using KvStore.Grpc;
 using KvStore.Primitives;
-using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
 
@@ -14,13 +13,12 @@ namespace KvStore.Client;
 /// </remarks>
 public sealed class Session : IKvSession
 {
-    /// <summary>How long disposing waits until the lease is revoked. After that, the lease expires by itself.</summary>
-    private static readonly TimeSpan RevokeLimit = TimeSpan.FromSeconds(2);
-
     private readonly KvClient _client;
     private readonly CancellationTokenSource _closing = new();
+    private readonly Dictionary<KvBytes, QueuePlace> _places = [];
+
+    // Never disposed, because that would drop callbacks that have not run yet. It has no timer.
     private readonly CancellationTokenSource _lost = new();
-    private readonly HashSet<KvBytes> _lines = [];
     private int _isClosed;
 
     private Session(KvClient client, LeaseId lease, TimeSpan timeToLive, long sentAt)
@@ -54,28 +52,38 @@ public sealed class Session : IKvSession
     public static async Task<Session> OpenAsync(KvClient client, TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
         var sentAt = client.Options.Time.GetTimestamp();
-        var request = new LeaseGrantRequest { TTL = LeaseCalls.Seconds(timeToLive) };
-        var granted = await client.Lease.GrantAsync(request, cancellationToken).ConfigureAwait(false);
+        var granted = await client.Lease.GrantOwnedAsync(LeaseCalls.Seconds(timeToLive), cancellationToken).ConfigureAwait(false);
         if (client.Options.Time.GetElapsedTime(sentAt).TotalSeconds >= granted.TTL * 2.0 / 3)
         {
             // The grant waited for the end of an outage. Counted from its start, the session would be lost before its first renewal.
             sentAt = client.Options.Time.GetTimestamp();
-            await client.Lease.KeepAliveOnceAsync(granted.ID, cancellationToken).ConfigureAwait(false);
+            try
+            {
+                await client.Lease.KeepAliveOnceAsync(granted.ID, cancellationToken).ConfigureAwait(false);
+            }
+            catch
+            {
+                _ = client.Sender.CleanUps.RevokeAsync(client.Lease, new LeaseId(granted.ID));
+                throw;
+            }
         }
 
         return new Session(client, new LeaseId(granted.ID), TimeSpan.FromSeconds(granted.TTL), sentAt);
     }
 
-    /// <summary>Closes the session and revokes its lease, which deletes its keys at once.</summary>
+    /// <summary>
+    /// Closes the session and revokes its lease, which deletes its keys at once. In an outage it returns after five seconds, and the client keeps
+    /// trying in the background.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
             return;
         await StopAsync().ConfigureAwait(false);
-        if (await Ended.ConfigureAwait(false) == SessionEnd.Closed)
-            await RevokeAsync().ConfigureAwait(false);
+        // A lease that was not renewed in time may still exist, because a new leader starts all leases again.
+        if (await Ended.ConfigureAwait(false) != SessionEnd.LeaseGone)
+            await WaitForAsync(_client.Sender.CleanUps.RevokeAsync(_client.Lease, Lease)).ConfigureAwait(false);
         _closing.Dispose();
-        _lost.Dispose();
     }
 
     /// <inheritdoc />
@@ -85,7 +93,6 @@ public sealed class Session : IKvSession
             return;
         await StopAsync().ConfigureAwait(false);
         _closing.Dispose();
-        _lost.Dispose();
     }
 
     async Task<IHeldLock> IKvSession.LockAsync(KvBytes name, CancellationToken cancellationToken) =>
@@ -97,36 +104,35 @@ public sealed class Session : IKvSession
     async Task<ILeadership> IKvSession.CampaignAsync(KvBytes election, KvBytes value, CancellationToken cancellationToken) =>
         await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Marks the session as being in a queue. False if it already is, because a session has only one place in each queue.</summary>
-    internal bool TryEnter(KvBytes line)
+    /// <summary>Marks the session as being in a queue. Null if it already is, because a session has only one place in each queue.</summary>
+    internal QueuePlace? TryEnter(KvBytes line)
     {
-        lock (_lines)
-            return _lines.Add(line);
+        lock (_places)
+        {
+            if (!_places.TryGetValue(line, out var place))
+                _places.Add(line, place = new QueuePlace());
+            return place.TryTake() ? place : null;
+        }
     }
 
-    internal void Leave(KvBytes line)
+    /// <summary>Forgets a place when nothing more can happen to its key.</summary>
+    internal void Forget(KvBytes line, QueuePlace place)
     {
-        lock (_lines)
-            _lines.Remove(line);
+        lock (_places)
+        {
+            if (place.IsSettled && _places.GetValueOrDefault(line) == place)
+                _places.Remove(line);
+        }
     }
+
+    /// <summary>Waits for a clean-up. After a loss it does not, because the outage has lasted long already.</summary>
+    internal Task WaitForAsync(Task cleanUp) =>
+        Ended is { IsCompletedSuccessfully: true, Result: SessionEnd.NotRenewed } ? Task.CompletedTask : _client.Sender.CleanUps.WaitAsync(cleanUp, Lease);
 
     private async Task StopAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
         await Ended.ConfigureAwait(false);
-    }
-
-    private async Task RevokeAsync()
-    {
-        using var limit = new CancellationTokenSource(RevokeLimit, _client.Options.Time);
-        try
-        {
-            await _client.Lease.RevokeAsync(Lease, limit.Token).ConfigureAwait(false);
-        }
-        catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
-        {
-            // The lease has ended, or will expire.
-        }
     }
 
     private async Task<SessionEnd> KeepAsync(long sentAt)
@@ -136,15 +142,20 @@ public sealed class Session : IKvSession
         var end = await UntilEndAsync(sentAt).ConfigureAwait(false);
         if (end != SessionEnd.Closed)
             _client.Telemetry.OnSessionLost(Lease, end);
-        await _lost.CancelAsync().ConfigureAwait(false);
+        // The work must hear of the end before its locks are released. After a loss, a callback may dispose the session, and wait for this task.
+        var told = TellAsync();
+        if (end == SessionEnd.Closed)
+            await told.ConfigureAwait(false);
         return end;
     }
+
+    private async Task TellAsync() => await _lost.CancelAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task<SessionEnd> UntilEndAsync(long sentAt)
     {
         var time = _client.Options.Time;
         var timeToLive = TimeToLive;
-        var wait = timeToLive / 3;
+        var wait = timeToLive / 3 - time.GetElapsedTime(sentAt) is { Ticks: > 0 } first ? first : TimeSpan.Zero;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         while (true)
         {

@@ -12,18 +12,18 @@ namespace KvStore.Client;
 /// lease. The oldest key is the first in the queue. Each session watches only the key before its own, so that a release wakes only one session.
 /// </summary>
 /// <remarks>
-/// All operations are repeated while members are unavailable. This does no harm, because only this session uses its key: entering again finds the same key, and
-/// leaving deletes only that key.
-/// There is one known problem: if a caller cancels while the write of its key is on the way, the key may be created after it was deleted. Then it stays in the
-/// queue until its session ends. A lock with its own session ends it at once.
+/// An instance is one stay in the queue. All operations are repeated while members are unavailable. Each write has a condition, so that it does no
+/// harm if it is applied twice, or late (<see cref="QueuePlace"/>).
 /// </remarks>
-internal sealed class SessionQueue(Session session, KvBytes name)
+internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
-    /// <summary>How long to try to leave the queue. After that, the key stays until its lease ends.</summary>
-    private static readonly TimeSpan LeaveLimit = TimeSpan.FromSeconds(2);
-
     private readonly KvCalls _kv = session.Client.Kv;
     private readonly KeyRange _line = KeyRange.Prefix(PrefixOf(name));
+    private QueuePlace _place = null!;
+
+    // The revisions of the key, as last seen. Zero before the entry is answered.
+    private long _created;
+    private long _modified;
 
     private ByteString Key { get; } = ByteString.CopyFrom(
         [.. PrefixOf(name).Span, .. Encoding.ASCII.GetBytes(session.Lease.Value.ToString("x", CultureInfo.InvariantCulture))]);
@@ -34,19 +34,19 @@ internal sealed class SessionQueue(Session session, KvBytes name)
     /// <summary>Enters the queue and waits until this session is the first. After a cancellation or an error, the session leaves the queue.</summary>
     public async Task<SessionQueueEntry> WaitAsync(KvBytes value, CancellationToken cancellationToken)
     {
-        EnterOnce();
+        TakePlace(cancellationToken);
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, session.Lost);
         try
         {
             var (entry, _) = await EnterAsync(value, waiting.Token).ConfigureAwait(false);
             while (await BeforeAsync(entry, waiting.Token).ConfigureAwait(false) is var (predecessor, revision))
-                await UntilDeletedAsync(predecessor, revision, waiting.Token).ConfigureAwait(false);
+                await UntilChangedAsync(predecessor, new WatchOptions { From = revision.Next, IgnoresPuts = true }, waiting.Token).ConfigureAwait(false);
             // The key may have been deleted while waiting. Then another session is the first.
             return await IsThereAsync(entry, waiting.Token).ConfigureAwait(false) ? entry : throw Gone();
         }
         catch (Exception failed)
         {
-            await LeaveAsync().ConfigureAwait(false);
+            await LeaveAfterFailureAsync().ConfigureAwait(false);
             cancellationToken.ThrowIfCancellationRequested();
             session.Client.Sender.ThrowIfDisposed();
             if (session.Lost.IsCancellationRequested)
@@ -58,44 +58,159 @@ internal sealed class SessionQueue(Session session, KvBytes name)
     /// <summary>Enters the queue only if this session is the first.</summary>
     public async Task<SessionQueueEntry?> TryAsync(KvBytes value, CancellationToken cancellationToken)
     {
-        EnterOnce();
+        TakePlace(cancellationToken);
         try
         {
             var (entry, isFirst) = await EnterAsync(value, cancellationToken).ConfigureAwait(false);
             if (isFirst)
                 return entry;
-            await LeaveAsync().ConfigureAwait(false);
-            return null;
         }
         catch
         {
-            await LeaveAsync().ConfigureAwait(false);
+            await LeaveAfterFailureAsync().ConfigureAwait(false);
             throw;
         }
+
+        await LeaveAsync().ConfigureAwait(false);
+        return null;
     }
 
-    /// <summary>
-    /// Leaves the queue. If no member answers in time, the key stays until its lease ends.
-    /// </summary>
-    public async Task LeaveAsync()
+    /// <summary>Changes the value of the key. It names the last change, so a late attempt cannot replace a newer value. False if the key is gone.</summary>
+    public async Task<bool> TryChangeAsync(KvBytes value, CancellationToken cancellationToken)
     {
-        using var limit = new CancellationTokenSource(LeaveLimit, session.Client.Options.Time);
-        try
+        while (true)
         {
-            await RepeatAsync(() => _kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, limit.Token), limit.Token).ConfigureAwait(false);
-        }
-        catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
-        {
-            // the key ends with its lease
-        }
-        finally
-        {
-            session.Leave(name);
+            var request = new TxnRequest
+            {
+                Compare = { Condition.ModRevision(KeyRange.One(Key)).Is(new Revision(Volatile.Read(ref _modified))).Compare },
+                Success = { Put(value) },
+                Failure = { Operation.Get(Key).Request },
+            };
+            var answer = await WriteAsync(request, onDoubt: null, cancellationToken).ConfigureAwait(false);
+            var found = answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs.FirstOrDefault();
+            if (!answer.Succeeded && found?.CreateRevision != _created)
+                return false;
+            Volatile.Write(ref _modified, found?.ModRevision ?? answer.Header.Revision);
+            if (found is null || found.Value == value.ToByteString())
+                return true;
         }
     }
 
-    /// <summary>Repeats an operation while members are unavailable.</summary>
-    public async Task<T> RepeatAsync<T>(Func<Task<T>> act, CancellationToken cancellationToken)
+    /// <summary>Leaves the queue. In an outage, this goes on in the background. Call it once.</summary>
+    public Task LeaveAsync() => session.WaitForAsync(DeleteAsync());
+
+    public PlaceLostException Gone(Exception? inner = null) =>
+        new($"lost the place in the queue of {name}: its key was deleted, or its session ({session.Lease}) has ended", inner);
+
+    private void TakePlace(CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        _place = session.TryEnter(name) ?? throw new InvalidOperationException($"the session is already in the queue of {name}; use another session");
+    }
+
+    private async Task<(SessionQueueEntry Entry, bool IsFirst)> EnterAsync(KvBytes value, CancellationToken cancellationToken)
+    {
+        var first = Operation.GetRange(_line, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 }).Request;
+        var request = new TxnRequest
+        {
+            Compare = { Condition.Missing(Key).Compare },
+            Success = { Put(value), first },
+            // If the call is repeated, it finds the existing key.
+            Failure = { Operation.Get(Key).Request, first },
+        };
+        while (true)
+        {
+            var answer = await WriteAsync(request, OnEntryInDoubt, cancellationToken).ConfigureAwait(false);
+            var found = answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs[0];
+            (_created, _modified) = (found?.CreateRevision ?? answer.Header.Revision, found?.ModRevision ?? answer.Header.Revision);
+            if (found is not null && _place.IsCondemned(_created))
+            {
+                await DeleteIfAsync(_created, cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
+            // A late attempt of an earlier campaign has its own value.
+            if (found is not null && found.Value != value.ToByteString() && !await TryChangeAsync(value, cancellationToken).ConfigureAwait(false))
+                continue;
+            var head = answer.Responses[1].ResponseRange.Kvs;
+            return (new SessionQueueEntry(Key, new Revision(_created)), head.Count == 0 || head[0].CreateRevision >= _created);
+        }
+    }
+
+    private void OnEntryInDoubt()
+    {
+        if (_place.TryGuard())
+            _ = Task.Run(GuardAsync);
+    }
+
+    /// <summary>Deletes the key whenever a late entry has created it .</summary>
+    private async Task GuardAsync()
+    {
+        for (var pauses = 0; !session.Lost.IsCancellationRequested; pauses++)
+        {
+            try
+            {
+                var read = await _kv.RangeAsync(new RangeRequest { Key = Key }, session.Lost).ConfigureAwait(false);
+                if (read.Kvs is [var stray] && _place.TryCondemn(stray.CreateRevision))
+                    await DeleteIfAsync(stray.CreateRevision, session.Lost).ConfigureAwait(false);
+                var later = new WatchOptions { From = new Revision(read.Header.Revision).Next, IgnoresDeletes = true };
+                await UntilChangedAsync(Key, later, session.Lost).ConfigureAwait(false);
+            }
+            catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
+            {
+                await PauseAsync(pauses, session.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    /// <summary>The owner of a session that ends with the failure revokes its lease, and waits for that instead.</summary>
+    private Task LeaveAfterFailureAsync() => ownsSession ? Task.CompletedTask : LeaveAsync();
+
+    private async Task DeleteAsync()
+    {
+        _place.Release(_created);
+        // The guard has left a key alone while the place was taken, even if this stay has sent nothing.
+        if (_created != 0 || _place.IsGuarded)
+        {
+            // Even a refusal is repeated while the session lives, because nothing else would end the key.
+            await session.Client.Sender.CleanUps.RepeatAsync(session.Lease, AttemptAsync, _ => !session.Lost.IsCancellationRequested)
+                .ConfigureAwait(false);
+        }
+
+        _place.OnLeft();
+        session.Forget(name, _place);
+
+        async Task AttemptAsync()
+        {
+            var created = _created;
+            while (await DeleteIfAsync(created, CancellationToken.None).ConfigureAwait(false) is { } other && _place.TryCondemn(other))
+                created = other;
+        }
+    }
+
+    /// <summary>Deletes the key if it has this creation revision. Returns the creation revision of a key that stays.</summary>
+    private async Task<long?> DeleteIfAsync(long created, CancellationToken cancellationToken)
+    {
+        var request = new TxnRequest
+        {
+            Compare = { new SessionQueueEntry(Key, new Revision(created)).IsHeld.Compare },
+            Success = { Operation.Delete(KeyRange.One(Key)).Request },
+            Failure = { Operation.Get(Key).Request },
+        };
+        var answer = await _kv.TxnIdempotentAsync(request, onDoubt: null, cancellationToken).ConfigureAwait(false);
+        return answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.CreateRevision;
+    }
+
+    private RequestOp Put(KvBytes value) => Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
+
+    private Task<TxnResponse> WriteAsync(TxnRequest request, Action? onDoubt, CancellationToken cancellationToken) =>
+        RepeatAsync(() => _kv.TxnIdempotentAsync(request, onDoubt, cancellationToken), outlastsTimeout: false, cancellationToken);
+
+    /// <summary>A session that has a place keeps waiting for as long as it lives.</summary>
+    private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken) =>
+        RepeatAsync(() => _kv.RangeAsync(request, cancellationToken), outlastsTimeout: true, cancellationToken);
+
+    private async Task<T> RepeatAsync<T>(Func<Task<T>> act, bool outlastsTimeout, CancellationToken cancellationToken)
     {
         for (var pauses = 0; ; pauses++)
         {
@@ -103,38 +218,15 @@ internal sealed class SessionQueue(Session session, KvBytes name)
             {
                 return await act().ConfigureAwait(false);
             }
-            catch (GrpcException away) when (away.Code == StatusCode.Unavailable)
+            catch (GrpcException away) when (away.Code == StatusCode.Unavailable || (outlastsTimeout && away.Code == StatusCode.DeadlineExceeded))
             {
-                await Task.Delay(BackOff.After(pauses, session.Client.Options.ResumePause), session.Client.Options.Time, cancellationToken).ConfigureAwait(false);
+                await PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
             }
         }
     }
 
-    public PlaceLostException Gone(Exception? inner = null) =>
-        new($"lost the place in the queue of {name}: its key was deleted, or its session ({session.Lease}) has ended", inner);
-
-    private void EnterOnce()
-    {
-        if (!session.TryEnter(name))
-            throw new InvalidOperationException($"the session is already in the queue of {name}; use another session");
-    }
-
-    private async Task<(SessionQueueEntry Entry, bool IsFirst)> EnterAsync(KvBytes value, CancellationToken cancellationToken)
-    {
-        var put = Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
-        var first = Operation.GetRange(_line, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 }).Request;
-        var request = new TxnRequest
-        {
-            Compare = { Condition.Missing(Key).Compare },
-            Success = { put, first },
-            // If the call is repeated, it finds the existing key.
-            Failure = { put, first, Operation.Get(Key).Request },
-        };
-        var answer = await RepeatAsync(() => _kv.TxnAsync(request, cancellationToken), cancellationToken).ConfigureAwait(false);
-        var created = answer.Succeeded ? answer.Header.Revision : answer.Responses[2].ResponseRange.Kvs[0].CreateRevision;
-        var head = answer.Responses[1].ResponseRange.Kvs;
-        return (new SessionQueueEntry(Key, new Revision(created)), head.Count == 0 || head[0].CreateRevision >= created);
-    }
+    private Task PauseAsync(int pauses, CancellationToken cancellationToken) =>
+        Task.Delay(BackOff.After(pauses, session.Client.Options.ResumePause), session.Client.Options.Time, cancellationToken);
 
     private async Task<(ByteString Key, Revision Seen)?> BeforeAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
     {
@@ -147,13 +239,12 @@ internal sealed class SessionQueue(Session session, KvBytes name)
             Limit = 1,
             MaxCreateRevision = entry.Created.Value - 1,
         };
-        var answer = await _kv.RangeAsync(request, cancellationToken).ConfigureAwait(false);
+        var answer = await ReadAsync(request, cancellationToken).ConfigureAwait(false);
         return answer.Kvs.Count == 0 ? null : (answer.Kvs[0].Key, new Revision(answer.Header.Revision));
     }
 
-    private async Task UntilDeletedAsync(ByteString key, Revision seen, CancellationToken cancellationToken)
+    private async Task UntilChangedAsync(ByteString key, WatchOptions options, CancellationToken cancellationToken)
     {
-        var options = new WatchOptions { From = seen.Next, IgnoresPuts = true };
         try
         {
             await foreach (var batch in session.Client.Watch.WatchAsync(KeyRange.One(key), options, cancellationToken).ConfigureAwait(false))
@@ -170,7 +261,7 @@ internal sealed class SessionQueue(Session session, KvBytes name)
 
     private async Task<bool> IsThereAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
     {
-        var answer = await _kv.RangeAsync(new RangeRequest { Key = Key }, cancellationToken).ConfigureAwait(false);
+        var answer = await ReadAsync(new RangeRequest { Key = Key }, cancellationToken).ConfigureAwait(false);
         return answer.Kvs is [{ CreateRevision: var created }] && created == entry.Created.Value;
     }
 }

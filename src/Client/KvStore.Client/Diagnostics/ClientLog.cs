@@ -29,4 +29,13 @@ internal static partial class ClientLog
 
     [LoggerMessage(8, LogLevel.Warning, "Tls is set, but no endpoint uses it, so calls to {Endpoints} are not encrypted; begin the endpoints with https://")]
     public static partial void TlsUnused(this ILogger log, string endpoints);
+
+    [LoggerMessage(9, LogLevel.Warning, "The lease {Lease}, or one of its locks, is not released yet; trying again in the background")]
+    public static partial void CleanUpDelayed(this ILogger log, LeaseId lease);
+
+    [LoggerMessage(10, LogLevel.Warning, "Cannot release the lease {Lease}, or one of its locks; it stays until the lease expires: {Reason}")]
+    public static partial void CleanUpFailed(this ILogger log, LeaseId lease, string reason);
+
+    [LoggerMessage(11, LogLevel.Warning, "The store's revision went back from {Seen} to {Revision}, so it was restored or emptied; ending its watches")]
+    public static partial void StoreReplaced(this ILogger log, long seen, long revision);
 }

@@ -19,8 +19,8 @@ public interface IKeyWatch : IAsyncDisposable
     IAsyncEnumerable<WatchBatch> ReadAllAsync(CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Requests a progress notification. The server first sends all earlier changes, then a batch without events. Does nothing while the watch is moving to another
-    /// member.
+    /// Requests a progress notification. The server first sends all earlier changes, then a batch without events. Requests that follow each other quickly may get
+    /// one answer together.
     /// </summary>
     Task RequestProgressAsync(CancellationToken cancellationToken = default);
 }

@@ -9,7 +9,7 @@ public interface ILeaseCalls
 {
     /// <summary>Creates a lease without renewing it. When it expires, the keys with this lease are deleted.</summary>
     /// <param name="timeToLive">The time to live, rounded up to whole seconds. The server may make it longer. <see cref="Timeout.InfiniteTimeSpan"/>: the longest lease.</param>
-    /// <param name="cancellationToken">Ends the wait. If the lease was created, it expires after its time to live.</param>
+    /// <param name="cancellationToken">Ends the wait. If the lease was created, the client revokes it in the background.</param>
     /// <exception cref="GrpcException">The call was refused, or its outcome is unknown.</exception>
     Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default);
 

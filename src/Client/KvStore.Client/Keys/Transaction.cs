@@ -4,7 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Builds a transaction. If all conditions hold, it runs the operations of <see cref="Then"/>, otherwise those of <see cref="Else"/>, all at one revision. Not
+/// Builds a transaction. If all conditions hold, it runs the operations of <see cref="Then(ReadOnlySpan{Operation})"/>, otherwise those of <see cref="Else(ReadOnlySpan{Operation})"/>, all at one revision. Not
 /// thread-safe. Use an instance only once.
 /// </summary>
 /// <example>
@@ -23,7 +23,7 @@ public sealed class Transaction
 
     internal Transaction(IKvCalls calls) => _calls = calls;
 
-    /// <summary>Adds conditions. Without any, the operations of <see cref="Then"/> run.</summary>
+    /// <summary>Adds conditions. Without any, the operations of <see cref="Then(ReadOnlySpan{Operation})"/> run.</summary>
     public Transaction If(params ReadOnlySpan<Condition> conditions)
     {
         foreach (var condition in conditions)
@@ -46,6 +46,17 @@ public sealed class Transaction
             _request.Failure.Add(operation.Request);
         return this;
     }
+
+    // C# 12, the language of .NET 8, has `params` only for arrays.
+
+    /// <inheritdoc cref="If(ReadOnlySpan{Condition})" />
+    public Transaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
+
+    /// <inheritdoc cref="Then(ReadOnlySpan{Operation})" />
+    public Transaction Then(params Operation[] operations) => Then(new ReadOnlySpan<Operation>(operations));
+
+    /// <inheritdoc cref="Else(ReadOnlySpan{Operation})" />
+    public Transaction Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
 
     /// <summary>
     /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while members are unavailable.
@@ -131,7 +142,7 @@ public sealed record OperationResult
 }
 
 /// <summary>The result of a transaction.</summary>
-/// <param name="Succeeded">True if all conditions held, so that the operations of <see cref="Transaction.Then"/> ran.</param>
+/// <param name="Succeeded">True if all conditions held, so that the operations of <see cref="Transaction.Then(ReadOnlySpan{Operation})"/> ran.</param>
 /// <param name="Revision">The revision of the store afterwards. It is a new one only if a key was changed.</param>
 /// <param name="Results">The result of each operation that ran, in their order.</param>
 public sealed record TransactionOutcome(bool Succeeded, Revision Revision, IReadOnlyList<OperationResult> Results);

@@ -1,14 +1,15 @@
 using System.Runtime.CompilerServices;
 using KvStore.Grpc;
-using KvStore.Grpc.Client;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client;
 
 /// <summary>
-/// A watch that continues after connection failures. A broken stream is opened again at the revision after the last received one, so that no event is lost or
-/// repeated. Fragments are joined if the request asks for them. Only one reader is allowed; another thread may request progress.
+/// A watch that continues after connection failures, at the revision after the last received one, so that no event is lost or repeated. Fragments
+/// are joined if the request asks for them. The watches of a client share a few streams. Only one reader is allowed; another thread may request
+/// progress.
 /// </summary>
 public sealed class Watcher
 {
@@ -17,12 +18,7 @@ public sealed class Watcher
     private readonly WatchCreateRequest _request;
     private readonly bool _requiresLeader;
     private readonly TimeSpan? _outageTimeout;
-    private DuplexCall<WatchRequest, WatchResponse>? _stream;
-    private string? _token;
-    private bool _isTokenRefused;
-    private int _refusals;
-    private GrpcException? _lastFailure;
-    private long? _interruptedAt;
+    private volatile Subscription? _subscription;
 
     internal Watcher(CallSender sender, KeyPrefix prefix, WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
     {
@@ -39,178 +35,75 @@ public sealed class Watcher
     /// </summary>
     public async IAsyncEnumerable<WatchResponse> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        var confirmed = false;
-        var canceled = false;
-        var pauses = 0;
+        CheckLength();
         using var end = new WaitEnd(cancellationToken, _sender.Disposed);
-        while (!canceled)
+        var watch = _subscription = new Subscription(_request.Clone(), _requiresLeader, _outageTimeout);
+        // At once, even if the reader never comes back.
+        using var ending = end.Token.Register(() => _sender.Watches.End(watch));
+        try
         {
-            using var stream = await OpenAsync(end).ConfigureAwait(false);
-            while (!canceled && stream is not null && await NextAsync(stream, end).ConfigureAwait(false) is { } answer)
+            _sender.Watches.Begin(watch);
+            for (var isCanceled = false; !isCanceled;)
             {
-                (canceled, pauses, _lastFailure, _interruptedAt) = (answer.Canceled, 0, null, null);
-                if (!Follow(answer) || (answer.Created && !answer.Canceled && confirmed))
-                    continue;
-                confirmed |= answer.Created;
-                yield return _prefix.Strip(answer);
+                var next = await NextAsync(watch, end).ConfigureAwait(false);
+                (isCanceled, _request.StartRevision) = (next.Answer.Canceled, next.NextRevision);
+                yield return _prefix.Strip(next.Answer);
             }
-
-            Volatile.Write(ref _stream, null);
-            if (canceled)
-                break;
-            if (confirmed && pauses == 0)
-                _sender.Telemetry.OnWatchInterrupted(_request.StartRevision, _lastFailure?.Message ?? "the member ended the stream");
-            ThrowIfOutageIsTooLong();
-            // A learner's refusal is no outage: the next endpoint gets its turn soon.
-            await _sender.PauseAsync(_refusals > 0 ? 0 : pauses++, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _sender.Watches.End(watch);
         }
     }
 
-    /// <summary>Requests a progress notification. Does nothing while the stream is being opened again. Only one thread may call this at a time.</summary>
-    public async Task RequestProgressAsync(CancellationToken cancellationToken = default)
+    /// <summary>Requests a progress notification. If the watch is moving to another member, the request is sent there.</summary>
+    public Task RequestProgressAsync(CancellationToken cancellationToken = default)
     {
-        _sender.ThrowIfDisposed();
-        if (Volatile.Read(ref _stream) is not { } stream)
-            return;
-        try
-        {
-            await stream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, cancellationToken).ConfigureAwait(false);
-        }
-        catch (GrpcException failed) when (MayOpenAnother(failed))
-        {
-            // The reader notices the broken stream too, and opens a new one.
-        }
+        if (_sender.Disposed.IsCancellationRequested)
+            return Task.FromException(new ObjectDisposedException(typeof(KvClient).FullName));
+        if (cancellationToken.IsCancellationRequested)
+            return Task.FromCanceled(cancellationToken);
+        if (_subscription is { } watch)
+            _sender.Watches.RequestProgress(watch);
+        return Task.CompletedTask;
     }
 
     /// <summary>The error for an answer with `canceled`.</summary>
     internal Exception Why(WatchResponse answer)
     {
+        if (ReplacedStore.IsCancellation(answer))
+            return new CompactedException(new Revision(answer.CompactRevision), answer.CancelReason);
         if (answer.CompactRevision != 0)
             return new CompactedException(new Revision(answer.CompactRevision));
         var code = answer.CancelReason.Contains("permission denied", StringComparison.Ordinal) ? StatusCode.PermissionDenied : StatusCode.FailedPrecondition;
         return _sender.Reachability.WithMissingPassword(new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled"));
     }
 
-    private void ThrowIfOutageIsTooLong()
+    /// <summary>A request that cannot be sent must not reach a shared stream. Its start revision may still grow.</summary>
+    private void CheckLength()
     {
-        if (_outageTimeout is not { } limit || _sender.Options.Time.GetElapsedTime(_interruptedAt ??= _sender.Options.Time.GetTimestamp()) < limit)
-            return;
-        throw new GrpcException(new GrpcStatus(StatusCode.Unavailable, $"the watch could not continue within {limit}"), inner: _lastFailure)
-        {
-            Endpoint = _lastFailure?.Endpoint,
-            // A stream does not know which endpoint answered it.
-            Detail = _lastFailure is { NeverSent: false, Endpoint: null } answered
-                ? $"{string.Join(" or ", _sender.Reachability.Endpoints)}: {answered.Message}"
-                : _sender.Reachability.Describe(_lastFailure),
-        };
+        var longest = new WatchRequest { CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue } };
+        if ((longest.CalculateSize(), _sender.Options.SendBytesMax) is var (length, lengthMax) && length > lengthMax)
+            throw new GrpcException(StatusCode.ResourceExhausted, $"trying to send message larger than max ({length} vs. {lengthMax})");
     }
 
-    private async Task<DuplexCall<WatchRequest, WatchResponse>?> OpenAsync(WaitEnd end)
-    {
-        var cancellationToken = end.Token;
-        DuplexCall<WatchRequest, WatchResponse>? stream = null;
-        try
-        {
-            _token = _isTokenRefused
-                ? await _sender.Token.RenewAsync(_token, cancellationToken).ConfigureAwait(false)
-                : await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
-            stream = _sender.Duplex<WatchRequest, WatchResponse>(
-                "/etcdserverpb.Watch/Watch", WatchResponse.Parser, _token, _requiresLeader, cancellationToken);
-            await stream.WriteAsync(new WatchRequest { CreateRequest = _request }, cancellationToken).ConfigureAwait(false);
-            Volatile.Write(ref _stream, stream);
-            return stream;
-        }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && cancellationToken.IsCancellationRequested)
-        {
-            stream?.Dispose();
-            throw end.Replace(ended as OperationCanceledException ?? new OperationCanceledException())!;
-        }
-        catch (GrpcException failed) when (MayOpenAnother(failed))
-        {
-            _lastFailure = failed;
-            stream?.Dispose();
-            return null;
-        }
-    }
-
-    /// <summary>The next complete answer. Null if the stream broke and the watch can continue on a new one.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<WatchResponse?> NextAsync(DuplexCall<WatchRequest, WatchResponse> stream, WaitEnd end)
+    private async ValueTask<WaitingAnswer> NextAsync(Subscription watch, WaitEnd end)
     {
-        WatchResponse? begun = null;
-        try
+        while (true)
         {
-            while (await stream.MoveNextAsync(end.Token).ConfigureAwait(false))
+            if (end.Token.IsCancellationRequested)
+                throw end.Replace(new OperationCanceledException())!;
+            if (watch.Answers.TryRead(out var next))
             {
-                var piece = stream.Current;
-                if (piece.Canceled && MayRenewToken(piece.CancelReason))
-                    return null;
-                _isTokenRefused &= piece.Canceled;
-                _refusals = 0;
-                begun = Joined(begun, piece);
-                if (!begun.Fragment)
-                    return begun;
+                _sender.Watches.OnRead(watch, next.Bytes);
+                return next;
             }
 
-            return null;
+            // The token completes the queue, so the wait needs no registration of its own.
+            if (!await watch.Answers.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false) && !end.Token.IsCancellationRequested)
+                throw watch.Failure ?? new ObjectDisposedException(typeof(KvClient).FullName);
         }
-        catch (Exception ended) when (end.Replace(ended) is { } replaced)
-        {
-            throw replaced;
-        }
-        catch (GrpcException failed) when (MayOpenAnother(failed))
-        {
-            _lastFailure = failed;
-            // Drops received fragments, because the next stream starts with their revision.
-            return null;
-        }
-    }
-
-    private static WatchResponse Joined(WatchResponse? begun, WatchResponse piece)
-    {
-        if (begun is null)
-            return piece;
-        begun.Events.Add(piece.Events);
-        begun.Fragment = piece.Fragment;
-        return begun;
-    }
-
-    private bool MayOpenAnother(GrpcException failed) => CallSender.MayResume(failed) || _sender.MayTryNext(failed, ref _refusals) || MayRenewToken(failed.Message);
-
-    /// <summary>A refused token is replaced only once.</summary>
-    private bool MayRenewToken(string refusal)
-    {
-        if (_isTokenRefused || !_sender.Token.Mends(refusal, _token))
-            return false;
-        _isTokenRefused = true;
-        return true;
-    }
-
-    /// <summary>Sets the start of the next stream to the revision after this answer. False if the answer contains nothing new.</summary>
-    private bool Follow(WatchResponse answer)
-    {
-        if (answer.Canceled)
-            return true;
-        if (answer.Created)
-        {
-            if (_request.StartRevision == 0)
-                _request.StartRevision = answer.Header.Revision + 1;
-            return true;
-        }
-
-        if (answer.Events.Count == 0)
-        {
-            // A progress notification means that all events up to its revision were sent.
-            _request.StartRevision = Math.Max(_request.StartRevision, answer.Header.Revision + 1);
-            return true;
-        }
-
-        // An answer is either completely new or completely old, because a revision is never split over two answers.
-        var last = answer.Events[^1].Kv.ModRevision;
-        if (last < _request.StartRevision)
-            return false;
-        _request.StartRevision = last + 1;
-        return true;
     }
 }
 
@@ -249,8 +142,8 @@ public sealed record WatchOptions
 }
 
 /// <summary>
-/// A watch cannot continue, because the revision that it needs was compacted. It has missed changes. Read the keys again, and start a new watch from the
-/// revision after that read.
+/// A watch cannot continue, because the revision that it needs was compacted, or the store was replaced. It has missed changes. Read the keys
+/// again, and start a new watch from the revision after that read.
 /// </summary>
 public sealed class CompactedException : Exception
 {
@@ -258,6 +151,12 @@ public sealed class CompactedException : Exception
     public CompactedException(Revision compactRevision)
         : base($"etcdserver: mvcc: required revision has been compacted (the oldest is {compactRevision})") => CompactRevision = compactRevision;
 
-    /// <summary>The oldest available revision.</summary>
+    internal CompactedException(Revision current, string replacement)
+        : base(replacement) => (CompactRevision, IsStoreReplaced) = (current, true);
+
+    /// <summary>The oldest available revision. If the store was replaced, its current revision.</summary>
     public Revision CompactRevision { get; }
+
+    /// <summary>True if the store has come back with a lower revision, because it was restored or emptied. Older revisions mean something else now.</summary>
+    public bool IsStoreReplaced { get; }
 }

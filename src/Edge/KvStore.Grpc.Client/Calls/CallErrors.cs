@@ -14,6 +14,9 @@ internal static class CallErrors
     /// <summary>The package's text for an answer that ended before its status. It has the same code as a cancelled call.</summary>
     private const string NoStatus = "No grpc-status found on response.";
 
+    /// <summary>The package's text for an answer far above the limit. It has the same code as a refusal of the server.</summary>
+    private const string Oversize = "Received message exceeds the maximum configured message size.";
+
     /// <param name="failure">The exception.</param>
     /// <param name="deadline">The deadline of the call.</param>
     /// <param name="before">Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.</param>
@@ -49,6 +52,8 @@ internal static class CallErrors
     {
         { StatusCode: PackageCode.OK } => new GrpcException(StatusCode.Unavailable, "the call has ended"),
         { StatusCode: PackageCode.Cancelled, Detail: NoStatus } => new GrpcException(StatusCode.Internal, "server closed the stream without sending trailers"),
+        { StatusCode: PackageCode.ResourceExhausted, Detail: Oversize } =>
+            new GrpcException(new GrpcStatus(StatusCode.ResourceExhausted, Oversize), inner: new InvalidDataException(Oversize)),
         // The package's timer ended the call.
         { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } =>
             new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: before),

@@ -9,7 +9,7 @@ namespace KvStore.Grpc.Client;
 /// <remarks>
 /// Unlike <see cref="BufferedStream"/>, it holds memory only while it has unread bytes, because a client may have thousands of idle watches.
 /// </remarks>
-internal sealed class ReadAheadStream(Stream body) : Stream
+internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stream
 {
     /// <summary>Dozens of small events. Longer reads go directly to the body.</summary>
     public const int AheadBytesMax = 8 * 1024;
@@ -18,6 +18,7 @@ internal sealed class ReadAheadStream(Stream body) : Stream
     private byte[]? _ahead;
     private int _start;
     private int _end;
+    private int _isDisposed;
 
     public override bool CanRead => true;
 
@@ -33,10 +34,10 @@ internal sealed class ReadAheadStream(Stream body) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Returns the same answer, whose body is now read ahead.</summary>
-    public static HttpResponseMessage WrapBodyOf(HttpResponseMessage response)
+    /// <summary>Returns the same answer, whose body is now read ahead. The call ends when the body is disposed.</summary>
+    public static HttpResponseMessage WrapBodyOf(HttpResponseMessage response, OpenCall? call)
     {
-        var content = new StreamContent(new ReadAheadStream(response.Content.ReadAsStream()));
+        var content = new StreamContent(new ReadAheadStream(response.Content.ReadAsStream(), call));
         foreach (var (name, values) in response.Content.Headers.NonValidated)
             content.Headers.TryAddWithoutValidation(name, values);
         response.Content = content;
@@ -68,8 +69,12 @@ internal sealed class ReadAheadStream(Stream body) : Stream
 
     protected override void Dispose(bool disposing)
     {
-        if (disposing)
+        if (disposing && Interlocked.Exchange(ref _isDisposed, 1) == 0)
+        {
             body.Dispose();
+            call?.Dispose();
+        }
+
         base.Dispose(disposing);
     }
 

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.Sockets;
 
 namespace KvStore.Grpc.Client;
@@ -22,15 +21,7 @@ internal static class TransportErrors
         if (deadline.IsCanceled)
             return new GrpcException(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: failure);
 
-        for (var cause = failure; cause is not null; cause = cause.InnerException)
-        {
-            if (cause is HttpProtocolException { ErrorCode: var code } && !IsConnectionLoss(cause))
-            {
-                var text = System.FormattableString.Invariant($"stream terminated by RST_STREAM with error code: {Http2ErrorNames.Of(code)}");
-                return new GrpcException(new GrpcStatus(HttpStatusMapping.FromHttp2Error(code), text), inner: failure);
-            }
-        }
-
+        // .NET has one exception for a reset stream, a GOAWAY and a ping without an answer. None is a status of the server.
         var neverSent = failure is HttpRequestException request && NeverSent(request);
         return new GrpcException(new GrpcStatus(StatusCode.Unavailable, Describe(Reason(failure), endpoint, neverSent)), inner: failure) { NeverSent = neverSent };
     }
@@ -54,10 +45,6 @@ internal static class TransportErrors
         _ => failure.Message,
     };
 
-    // A GOAWAY ends the whole connection, not only this call. The server may be restarting, so another endpoint may work. .NET has the same
-    // type and codes for GOAWAY and RST_STREAM, so only the text tells them apart (ADR 0001).
-    private static bool IsConnectionLoss(Exception cause) => cause.Message.Contains("connection", StringComparison.OrdinalIgnoreCase);
-
     private static string Describe(string reason, string endpoint, bool neverSent) => neverSent
         ? $"connection error: desc = \"transport: Error while dialing: dial tcp {endpoint}: {reason}\""
         : $"error reading from server: {reason}";
@@ -69,21 +56,9 @@ internal static class TransportErrors
         SocketError.NetworkUnreachable => "connect: network is unreachable",
         SocketError.TimedOut => "i/o timeout",
         SocketError.ConnectionReset => "connection reset by peer",
+        SocketError.OperationAborted => "the client closed the connection, because the server did not answer",
         SocketError.HostNotFound or SocketError.NoData => "no such host",
         SocketError.TryAgain => "temporary failure in name resolution",
         _ => error.ToString(),
     };
-}
-
-/// <summary>Names of HTTP/2 error codes (RFC 9113, section 7).</summary>
-internal static class Http2ErrorNames
-{
-    private static readonly string[] Names =
-    [
-        "NO_ERROR", "PROTOCOL_ERROR", "INTERNAL_ERROR", "FLOW_CONTROL_ERROR", "SETTINGS_TIMEOUT", "STREAM_CLOSED", "FRAME_SIZE_ERROR",
-        "REFUSED_STREAM", "CANCEL", "COMPRESSION_ERROR", "CONNECT_ERROR", "ENHANCE_YOUR_CALM", "INADEQUATE_SECURITY", "HTTP_1_1_REQUIRED",
-    ];
-
-    public static string Of(long code) =>
-        code >= 0 && code < Names.Length ? Names[code] : "0x" + code.ToString("x", CultureInfo.InvariantCulture);
 }

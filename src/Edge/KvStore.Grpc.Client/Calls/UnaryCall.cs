@@ -34,6 +34,7 @@ internal static class UnaryCall
                     request.Encode();
                 endpoint = isReady ? next : await channel.Pool.OtherAsync(next, deadline.Token).AsTask().ConfigureAwait(false);
                 call.OnSending?.Invoke(endpoint.Name);
+                using var waiting = endpoint.Silence?.BeginCall();
                 using var sent = endpoint.UnaryCalls(length).AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline, deadline.Token), request);
                 using var answer = await sent.ResponseAsync.ConfigureAwait(false);
                 return CallErrors.Read(read, answer.Bytes, state);

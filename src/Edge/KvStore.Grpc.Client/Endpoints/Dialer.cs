@@ -117,9 +117,13 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
 
     private SentPreface _preface;
     private volatile bool _isClosed;
+    private volatile int _reads;
 
     /// <summary>False after it is disposed. The HTTP handler disposes it when the server closes the connection.</summary>
     public bool IsOpen => !_isClosed;
+
+    /// <summary>Changes when bytes have arrived: the HTTP handler always has one read pending, and begins the next when that ends.</summary>
+    public int Reads => _reads;
 
     /// <summary>
     /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws <see cref="EndOfStreamException"/> if
@@ -143,6 +147,19 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
         _preface.Unsaid(buffer) is { IsEmpty: false } rest ? base.WriteAsync(rest, cancellationToken) : ValueTask.CompletedTask;
+
+    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        _reads++;
+        return base.ReadAsync(buffer, cancellationToken);
+    }
+
+    /// <summary>Resets the connection, and drops the bytes that are not sent yet. The pending read fails, and with it all calls.</summary>
+    public void Abort()
+    {
+        _isClosed = true;
+        Socket.Close(timeout: 0);
+    }
 
     protected override void Dispose(bool disposing)
     {

@@ -39,13 +39,18 @@ internal sealed class Endpoint : IDisposable
     private CallInvoker? _shortCalls;
     private CallInvoker? _longCalls;
 
-    public Endpoint(EndpointName name, GrpcChannelOptions options)
+    /// <param name="name">The server.</param>
+    /// <param name="options">The channel's settings.</param>
+    /// <param name="all">All endpoints of the channel, with this one.</param>
+    public Endpoint(EndpointName name, GrpcChannelOptions options, IReadOnlyList<Endpoint> all)
     {
         Name = name;
         _options = options;
         _disposed = _disposal.Token;
         _dialer = new Dialer(name, options);
         _handler = new HttpMessageInvoker(MakeHandler(), disposeHandler: true);
+        if (options.SilenceTimeout is { } limit && LongTimes.Limit(limit) != Timeout.InfiniteTimeSpan)
+            Silence = new SilenceMonitor(this, all, limit, _disposed);
     }
 
     public EndpointName Name { get; }
@@ -53,7 +58,16 @@ internal sealed class Endpoint : IDisposable
     /// <summary>The endpoint's name in errors.</summary>
     public string Label => Name.Problem is null ? Name.SocketPath ?? $"{Name.Host}:{Name.Port}" : Name.Text;
 
-    public bool IsPausing => Interlocked.Read(ref _pauseUntil) > _options.Time.GetTimestamp();
+    /// <summary>Null if the channel has no <see cref="GrpcChannelOptions.SilenceTimeout"/>.</summary>
+    public SilenceMonitor? Silence { get; }
+
+    /// <summary>The connection that new calls use. It may be closed.</summary>
+    public DialedStream? Connection => _used;
+
+    /// <summary>True if the connection is open, but the server seems not to answer on it.</summary>
+    public bool IsSilent => Silence is { IsSuspect: true };
+
+    public bool IsPausing => IsSilent || Interlocked.Read(ref _pauseUntil) > _options.Time.GetTimestamp();
 
     /// <summary>True if there is a connection that carries calls or can carry them.</summary>
     public bool IsReady
@@ -114,6 +128,16 @@ internal sealed class Endpoint : IDisposable
             OnUnreachable(failure);
             throw;
         }
+    }
+
+    /// <summary>The same server, with a connection of its own. The caller disposes it.</summary>
+    public Endpoint Twin() => new(Name, _options with { SilenceTimeout = null, OnDialed = null }, []);
+
+    public void OnSilent(TimeSpan time)
+    {
+        var failure = new IOException(FormattableString.Invariant($"no answer for {time.TotalSeconds} s; closed the connection"));
+        _options.OnTrace?.Invoke($"{Name.Address}: {failure.Message}");
+        OnUnreachable(failure);
     }
 
     public void Dispose()

@@ -15,7 +15,9 @@ internal sealed class EndpointPool : IDisposable
     {
         if (endpoints.Count == 0)
             throw new ArgumentException("a channel needs an endpoint", nameof(endpoints));
-        _endpoints = [.. endpoints.Select(name => new Endpoint(name, options))];
+        _endpoints = new Endpoint[endpoints.Count];
+        for (var i = 0; i < _endpoints.Length; i++)
+            _endpoints[i] = new Endpoint(endpoints[i], options, _endpoints);
         Names = [.. endpoints.Select(name => name.Text)];
         _time = options.Time;
     }
@@ -24,7 +26,7 @@ internal sealed class EndpointPool : IDisposable
 
     public int Count => _endpoints.Length;
 
-    /// <summary>The next endpoint that is not paused after a failed connection. If all are paused, simply the next one.</summary>
+    /// <summary>The next endpoint that is not silent, and not paused after a failed connection. If all are paused, simply the next one.</summary>
     public Endpoint Next()
     {
         var start = Interlocked.Increment(ref _turn);
@@ -60,7 +62,7 @@ internal sealed class EndpointPool : IDisposable
     {
         var first = Array.IndexOf(_endpoints, next);
         var inTurn = _endpoints.Select((_, i) => _endpoints[(first + i) % _endpoints.Length]).OrderBy(endpoint => endpoint.IsPausing).ToArray();
-        if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady) is not { } other)
+        if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady && !endpoint.IsSilent) is not { } other)
             return FirstConnectedAsync(inTurn, cancellationToken);
         if (!next.IsPausing)
             _ = next.ConnectAsync().Exception; // observes the failure of an endpoint that is backing off

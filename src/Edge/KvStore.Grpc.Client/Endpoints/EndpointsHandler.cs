@@ -14,15 +14,22 @@ internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
         {
             var endpoint = await pool.NextAsync(cancellationToken).ConfigureAwait(false);
             request.RequestUri = new Uri(endpoint.Name.Address, path);
+            var call = endpoint.Silence?.BeginCall();
             try
             {
-                return ReadAheadStream.WrapBodyOf(await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false));
+                var response = ReadAheadStream.WrapBodyOf(await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false), call);
+                call = null;
+                return response;
             }
             catch (HttpRequestException failure) when (TransportErrors.NeverSent(failure))
             {
                 // Nothing was sent, so the next endpoint gets the same request.
                 if (attempt >= pool.Count)
                     throw TransportErrors.Unreachable(failure, endpoint);
+            }
+            finally
+            {
+                call?.Dispose();
             }
         }
     }

@@ -37,6 +37,16 @@ public static class CertificatePair
         return context;
     }
 
+    /// <summary>
+    /// A key from PEM exists only in this process, and Windows runs TLS in another one (dotnet/runtime, issue 23749). A key from PKCS#12 is stored
+    /// for the user until its certificate is disposed or collected.
+    /// </summary>
+    internal static X509Certificate2 WithStoredKey(X509Certificate2 ephemeral)
+    {
+        using (ephemeral)
+            return X509CertificateLoader.LoadPkcs12(ephemeral.Export(X509ContentType.Pkcs12), password: null, X509KeyStorageFlags.UserKeySet);
+    }
+
     private static X509Certificate2Collection ReadCertificates(string pem)
     {
         try
@@ -71,7 +81,8 @@ public static class CertificatePair
     {
         try
         {
-            return X509Certificate2.CreateFromPem(own.ExportCertificatePem(), key);
+            var joined = X509Certificate2.CreateFromPem(own.ExportCertificatePem(), key);
+            return OperatingSystem.IsWindows() ? WithStoredKey(joined) : joined;
         }
         catch (Exception unfit) when (unfit is CryptographicException or ArgumentException)
         {

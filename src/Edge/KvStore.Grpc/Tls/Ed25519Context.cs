@@ -22,7 +22,7 @@ internal static class Ed25519Context
             throw new InvalidDataException("Ed25519 keys work on Linux only: use an RSA or ECDSA key");
         try
         {
-            var key = SafeEvpPKeyHandle.OpenKeyFromProvider("default", "file:" + Path.GetFullPath(keyFile));
+            var key = Open(keyFile);
             var context = SslStreamCertificateContext.Create(new Disguised(WithStandIn(own)), chain, offline: true, accepted);
             ref var taken = ref KeyOf(context);
             taken.Dispose();
@@ -34,6 +34,14 @@ internal static class Ed25519Context
             throw new InvalidDataException($"cannot load the Ed25519 key: {unable.Message}", unable);
         }
     }
+
+#if NET9_0_OR_GREATER
+    [System.Runtime.Versioning.SupportedOSPlatform("linux")]
+    private static SafeEvpPKeyHandle Open(string keyFile) => SafeEvpPKeyHandle.OpenKeyFromProvider("default", "file:" + Path.GetFullPath(keyFile));
+#else
+    private static SafeEvpPKeyHandle Open(string keyFile) =>
+        throw new PlatformNotSupportedException($"{keyFile} needs .NET 10; on .NET 8, use an RSA or ECDSA key");
+#endif
 
     /// <summary>
     /// Joins the certificate and the temporary key in a PKCS#12 bundle. The bundle links them by a number, and nothing checks that they

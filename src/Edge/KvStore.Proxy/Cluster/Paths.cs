@@ -16,6 +16,7 @@ internal static class Paths
     public const string LeaseTimeToLive = "/etcdserverpb.Lease/LeaseTimeToLive";
     public const string MemberList = "/etcdserverpb.Cluster/MemberList";
     public const string Authenticate = "/etcdserverpb.Auth/Authenticate";
+    public const string HealthCheck = "/grpc.health.v1.Health/Check";
     public const string Lock = "/v3lockpb.Lock/Lock";
     public const string Unlock = "/v3lockpb.Lock/Unlock";
     public const string Campaign = "/v3electionpb.Election/Campaign";

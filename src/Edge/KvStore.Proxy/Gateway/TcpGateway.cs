@@ -6,7 +6,7 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Proxy;
 
-/// <summary>Forwards each connection to one endpoint. It does not look at the bytes, so TLS and users are between client and member.</summary>
+/// <summary>Forwards each connection to one endpoint. It does not change the bytes, so TLS and users are between client and member.</summary>
 public sealed class TcpGateway(TcpGatewayOptions options)
 {
     private const int BufferBytes = 32 * 1024;
@@ -16,6 +16,9 @@ public sealed class TcpGateway(TcpGatewayOptions options)
 
     /// <summary>After this time without data, the kernel probes whether the other side still exists, as for a member's clients.</summary>
     private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
+
+    /// <summary>A member answers the first bytes of TLS or HTTP/2 at once. Shorter than the time for which clients wait for that.</summary>
+    private static readonly TimeSpan _greetingTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
 
@@ -73,11 +76,20 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     {
         try
         {
-            using var member = await ConnectAsync(closing).ConfigureAwait(false);
-            if (member is null)
+            if (await ConnectAsync(closing).ConfigureAwait(false) is not var (member, target))
+            {
                 OnRefused("no endpoint can be reached");
-            else
-                await StreamTasks.RunAsync([ending => CopyAsync(client, member, ending), ending => CopyAsync(member, client, ending)], closing).ConfigureAwait(false);
+                return;
+            }
+
+            // The kernel of a frozen member accepts connections. Only a greeting without an answer shows it.
+            using var greeting = new Greeting(() => OnFailed(target, "no answer"), _greetingTimeMax, options.Time);
+            using (member)
+            {
+                await StreamTasks.RunAsync(
+                    [ending => CopyAsync(client, member, greeting.OnAsked, ending), ending => CopyAsync(member, client, greeting.OnAnswered, ending)],
+                    closing).ConfigureAwait(false);
+            }
         }
         catch (Exception ended) when (ended is SocketException or OperationCanceledException)
         {
@@ -89,7 +101,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         }
     }
 
-    private async Task<Socket?> ConnectAsync(CancellationToken closing)
+    private async Task<(Socket Member, ProxyTarget Target)?> ConnectAsync(CancellationToken closing)
     {
         foreach (var target in _targets.InTurn())
         {
@@ -101,22 +113,27 @@ public sealed class TcpGateway(TcpGatewayOptions options)
                 await socket.ConnectAsync(target.Endpoint.Host, target.Endpoint.Port, ending.Token).ConfigureAwait(false);
                 if (_targets.OnConnected(target))
                     options.OnActivated(target);
-                return socket;
+                return (socket, target);
             }
             catch (Exception failure) when (failure is SocketException or OperationCanceledException)
             {
                 socket.Dispose();
                 closing.ThrowIfCancellationRequested();
-                if (_targets.OnFailed(target))
-                    options.OnDeactivated(target, failure is SocketException ? failure.Message : "timeout");
+                OnFailed(target, failure is SocketException ? failure.Message : "timeout");
             }
         }
 
         return null;
     }
 
+    private void OnFailed(ProxyTarget target, string reason)
+    {
+        if (_targets.OnFailed(target))
+            options.OnDeactivated(target, reason);
+    }
+
     /// <summary>Passes on the end of the data too; the other direction stays open.</summary>
-    private static async Task CopyAsync(Socket from, Socket to, CancellationToken ending)
+    private static async Task CopyAsync(Socket from, Socket to, Action<ReadOnlyMemory<byte>> onFirstBytes, CancellationToken ending)
     {
         // A direction that always has data must not keep the other one from starting.
         await Task.Yield();
@@ -127,7 +144,10 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             // An idle connection holds no buffer.
             await from.ReceiveAsync(Memory<byte>.Empty, ending).ConfigureAwait(false);
             using var buffer = MemoryPool<byte>.Shared.Rent(BufferBytes);
+            var isFirst = length < 0;
             length = await from.ReceiveAsync(buffer.Memory, ending).ConfigureAwait(false);
+            if (isFirst)
+                onFirstBytes(buffer.Memory[..length]);
             for (var sent = 0; sent < length;)
                 sent += await to.SendAsync(buffer.Memory[sent..length], ending).ConfigureAwait(false);
         }

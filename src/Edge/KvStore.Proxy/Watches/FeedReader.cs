@@ -56,6 +56,29 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         }
     }
 
+    /// <summary>The header of a linearizable read of a watched key. It waits for the end of an outage. Null if the read is refused.</summary>
+    public async Task<ResponseHeader?> CurrentAsync(WatchCreateRequest watched, CallerHeaders caller, CancellationToken cancellationToken)
+    {
+        var request = new RangeRequest { Key = watched.Key.IsEmpty ? KeyNamespace.Zero : watched.Key, CountOnly = true };
+        while (true)
+        {
+            try
+            {
+                return (await upstream.AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken).ConfigureAwait(false)).Header;
+            }
+            catch (GrpcException failure)
+            {
+                // A caller that requires a leader must hear that there is none.
+                if (caller.RequiresLeader && failure.Is(EtcdErrors.NoLeader))
+                    throw;
+                if (!failure.IsOfMember() && failure.Code != StatusCode.DeadlineExceeded)
+                    return null;
+            }
+
+            await Task.Delay(_retryPauseMax, options.Time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     private async Task RunAsync(Feed feed, UpstreamCall call)
     {
         try

@@ -23,6 +23,9 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
 
     /// <summary>The start, or the last revision that the client was told. After a progress below it, a client that reconnects would repeat events.</summary>
     public required long ProgressMin { get; set; }
+
+    /// <summary>The highest revision that the store is known to have had.</summary>
+    public long Seen { get; set; }
 }
 
 /// <summary>Watchers of the same topic get the same events.</summary>

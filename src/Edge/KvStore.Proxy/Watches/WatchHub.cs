@@ -89,6 +89,16 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
+    /// <summary>The store has come back with a lower revision than a paused watcher has seen.</summary>
+    public void OnReplaced(ProxyWatcher watcher, ResponseHeader current)
+    {
+        lock (_lock)
+        {
+            if (watcher.Client.Paused.Contains(watcher))
+                End(watcher, ReplacedStore.Cancellation(current, watcher.Seen));
+        }
+    }
+
     public void RequestProgress(WatchClient client)
     {
         lock (_lock)
@@ -133,6 +143,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             {
                 watcher.Next = Math.Max(watcher.Next, revision + 1);
                 watcher.Client.Header = progress.Header;
+                watcher.Seen = Math.Max(watcher.Seen, revision);
                 if (progress.WatchId == WatchClient.NoWatcher)
                     watcher.Client.OnProgress(watcher);
                 else if (!watcher.Client.Queue.IsFull)
@@ -184,6 +195,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         var feed = new Feed(watcher.Topic, created.Revision) { Next = watcher.Next };
         _feeds++;
         watcher.Client.Header = created;
+        watcher.Seen = Math.Max(watcher.Seen, created.Revision);
         Attach(watcher, feed);
         Share(feed, isCurrent: feed.Next == created.Revision + 1);
         return watcher.Feed == feed ? feed : null;
@@ -202,6 +214,7 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         foreach (var body in batch.From(watcher.Next))
             watcher.Client.Queue.Add(new EventsResponse { Head = watcher.EncodedId, Body = body });
         watcher.Client.Header = batch.Header;
+        watcher.Seen = Math.Max(watcher.Seen, batch.LastRevision);
         (watcher.ProgressMin, watcher.Next) = (batch.LastRevision, batch.LastRevision + 1);
         return true;
     }

@@ -80,7 +80,7 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
             foreach (var watcher in hub.PausedOf(client))
             {
                 await client.Queue.UntilRoomAsync(ending).ConfigureAwait(false);
-                var answer = await feeds.OpenAsync(watcher.Topic.From(watcher.Next), caller, created => hub.Resume(watcher, created), ending).ConfigureAwait(false);
+                var answer = await ResumeAsync(watcher, caller, ending).ConfigureAwait(false);
                 // Most likely the token has expired. After this status, clients log in and create their watches again.
                 if (answer.Canceled)
                     throw new GrpcException(StatusCode.Unavailable, $"grpc-proxy: cannot resume a watch: {answer.CancelReason}");
@@ -88,6 +88,19 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
 
             await Task.Delay(_resumePause, options.Time, ending).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>A member with a lower revision than before may only be behind. A linearizable read tells whether the store was replaced.</summary>
+    private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
+    {
+        var (request, seen) = (watcher.Topic.From(watcher.Next), watcher.Seen);
+        var answer = await feeds.OpenAsync(request, caller, created => created.Revision < seen ? null : hub.Resume(watcher, created), ending).ConfigureAwait(false);
+        if (answer.Canceled || answer.Header.Revision >= seen)
+            return answer;
+        if (await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false) is not { } current || current.Revision >= seen)
+            return await feeds.OpenAsync(request, caller, created => hub.Resume(watcher, created), ending).ConfigureAwait(false);
+        hub.OnReplaced(watcher, current);
+        return answer;
     }
 
     private static async Task WriteAsync(ResponseQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, CancellationToken ending)

@@ -1,0 +1,124 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>For `lock` and `elect`: both wait in a queue, and then for a signal or the end of their session.</summary>
+internal static class Waiting
+{
+    /// <summary>etcd's default time to live of a session.</summary>
+    public const long SessionSeconds = 60;
+
+    /// <summary>The pause before a release is sent again.</summary>
+    private static readonly TimeSpan ReleasePause = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// Opens a session and waits in the queue. The client waits itself, so it keeps its place if a member fails. After an outage that was longer
+    /// than the session, it enters again with a new one. A signal while waiting is an error, because the lock was not acquired.
+    /// </summary>
+    /// <param name="call">The command.</param>
+    /// <param name="ttlSeconds">The session's time to live.</param>
+    /// <param name="lostText">etcdctl's error if the key or the lease is removed while waiting.</param>
+    /// <param name="enter">Waits, and returns the key.</param>
+    public static async Task<WonPlace> InLineAsync(Invocation call, long ttlSeconds, string lostText, Func<Session, Task<KvBytes>> enter)
+    {
+        var timeToLive = TimeSpan.FromSeconds(Math.Min(ttlSeconds, (long)TimeSpan.MaxValue.TotalSeconds));
+        while (true)
+        {
+            Session? session = null;
+            try
+            {
+                session = await Session.OpenAsync(call.Client, timeToLive, call.Stopping).ConfigureAwait(false);
+                return new WonPlace(call, session, await enter(session).WaitAsync(call.Stopping).ConfigureAwait(false));
+            }
+            catch (PlaceLostException) when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
+            {
+                // The old place would block the new one until it expires.
+                await session.DisposeAsync().ConfigureAwait(false);
+                if (await session.Ended.ConfigureAwait(false) != SessionEnd.NotRenewed)
+                    throw new CtlException(ExitCode.Error, lostText);
+            }
+            catch (Exception failed) when (failed is OperationCanceledException or GrpcException or PlaceLostException)
+            {
+                // The lock may have been acquired in this moment. Revoking the lease releases it.
+                if (session is not null)
+                    await FinishAsync(call, limit => session.DisposeAsync().AsTask().WaitAsync(limit)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                var text = failed is GrpcException refused ? ErrorText.Of(refused) : lostText;
+                throw new CtlException(ExitCode.Error, call.Stopping.IsCancellationRequested ? "context canceled" : text);
+            }
+        }
+    }
+
+    /// <summary>Ends a session and revokes its lease. Unlike disposing, it waits for the end of an outage, and reports a failure.</summary>
+    public static async Task ReleaseAsync(KvClient client, Session session, CancellationToken limit)
+    {
+        await session.OrphanAsync().ConfigureAwait(false);
+        for (var patience = client.Options.SilenceTimeout!.Value; ; await Task.Delay(ReleasePause, limit).ConfigureAwait(false))
+        {
+            // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout has passed.
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
+            attempt.CancelAfter(LongTimes.Limit(patience));
+            try
+            {
+                await client.Lease.RevokeAsync(session.Lease, attempt.Token).ConfigureAwait(false);
+                return;
+            }
+            catch (GrpcException gone) when (gone.Code == StatusCode.NotFound)
+            {
+                return;
+            }
+            catch (OperationCanceledException) when (!limit.IsCancellationRequested)
+            {
+                patience *= 2;
+            }
+            catch (GrpcException unknown) when (unknown.Code == StatusCode.Unavailable)
+            {
+                // Revoking twice does no harm.
+            }
+        }
+    }
+
+    /// <summary>Makes calls that a signal must not cancel. After a signal, they have --command-timeout left, so that the program also ends without a cluster.</summary>
+    public static async Task FinishAsync(Invocation call, Func<CancellationToken, Task> send)
+    {
+        var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given ? LongTimes.Limit(given) : Timeout.InfiniteTimeSpan;
+        using var limit = new CancellationTokenSource();
+        await using var registration = call.Stopping.Register(() => limit.CancelAfter(timeout)).ConfigureAwait(false);
+        try
+        {
+            await send(limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
+        {
+            throw new CtlException(ExitCode.Error, "context deadline exceeded");
+        }
+    }
+}
+
+/// <summary>The first place in the queue of a lock or an election, with its own session.</summary>
+internal sealed class WonPlace(Invocation call, Session session, KvBytes key) : IAsyncDisposable
+{
+    public async Task<RangeResponse> ReadKeyAsync()
+    {
+        RangeResponse read = null!;
+        var request = new RangeRequest { Key = key.ToByteString() };
+        await Waiting.FinishAsync(call, async limit => read = await call.Client.Kv.RangeAsync(request, limit).ConfigureAwait(false)).ConfigureAwait(false);
+        return read;
+    }
+
+    /// <summary>Prints the key, and holds it until a signal.</summary>
+    public async Task HoldAsync(RangeResponse shown, string lostText)
+    {
+        call.Printer.Get(shown);
+        await call.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+        await ((Task)session.Ended.WaitAsync(call.Stopping)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!call.Stopping.IsCancellationRequested)
+            throw new CtlException(ExitCode.Error, lostText);
+        await ReleaseAsync().ConfigureAwait(false);
+    }
+
+    public Task ReleaseAsync() => Waiting.FinishAsync(call, limit => Waiting.ReleaseAsync(call.Client, session, limit));
+
+    public ValueTask DisposeAsync() => session.DisposeAsync();
+}

@@ -1,0 +1,116 @@
+using KvStore.Grpc;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Finishes the calls that release something: it repeats them in the background until they succeed or the client is disposed. Their callers
+/// wait only for a while, so that a program can end in an outage. Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+internal sealed class CleanUps(KvClientOptions options)
+#pragma warning restore CA1001
+{
+    /// <summary>How long a caller waits: the default <see cref="KvClientOptions.SilenceTimeout"/>, and an election.</summary>
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(5);
+
+    /// <summary>Leases that wait for their revocation. Further ones are left to expire, so that an outage cannot fill the memory. A guess.</summary>
+    private const int LeasesMax = 10_000;
+
+    /// <summary>Repeats at a time, so that they do not flood a cluster that has just come back. A guess.</summary>
+    private const int RepeatsMax = 16;
+
+    private readonly ILogger _log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
+    private readonly SemaphoreSlim _turns = new(RepeatsMax);
+    private int _leases;
+
+    /// <summary>Revokes a lease, and never fails.</summary>
+    public async Task RevokeAsync(ILeaseCalls leases, LeaseId lease)
+    {
+        var isRepeated = Interlocked.Increment(ref _leases) <= LeasesMax;
+        await RepeatAsync(
+            lease,
+            () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
+            failure => isRepeated && IsPassing(failure)).ConfigureAwait(false);
+        Interlocked.Decrement(ref _leases);
+    }
+
+    /// <summary>Repeats a call until it succeeds, and never fails.</summary>
+    /// <param name="lease">The lease whose end makes the call needless.</param>
+    /// <param name="attempt">Sends the call.</param>
+    /// <param name="isRepeated">Whether to go on after this failure.</param>
+    public async Task RepeatAsync(LeaseId lease, Func<Task> attempt, Func<GrpcException, bool> isRepeated)
+    {
+        for (var pauses = 0; ; pauses++)
+        {
+            try
+            {
+                await (pauses == 0 ? attempt() : InTurnAsync(attempt)).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception needless) when (needless is ObjectDisposedException or GrpcException { Code: StatusCode.NotFound })
+            {
+                return;
+            }
+            catch (GrpcException failure) when (!isRepeated(failure))
+            {
+                _log.CleanUpFailed(lease, failure.Message);
+                return;
+            }
+            catch (GrpcException)
+            {
+                await Task.Delay(BackOff.After(pauses, options.ResumePause), options.Time).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Waits for a clean-up, but not for the end of an outage.</summary>
+    public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
+    {
+        using var late = new CancellationTokenSource(WaitMax, options.Time);
+        await cleanUp.WaitAsync(late.Token).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!cleanUp.IsCompleted && !cancellationToken.IsCancellationRequested)
+            _log.CleanUpDelayed(lease);
+    }
+
+    /// <summary>
+    /// Runs a write that goes on for a while after its caller has cancelled. Only its answer tells what there is to clean up, and a clean-up that
+    /// is sent sooner may overtake it.
+    /// </summary>
+    public async Task<T> LingerAsync<T>(Func<CancellationToken, Task<T>> write, CancellationToken caller)
+    {
+        caller.ThrowIfCancellationRequested();
+        if (!caller.CanBeCanceled)
+            return await write(caller).ConfigureAwait(false);
+        using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
+        using var delay = caller.Register(() => late.CancelAfter(WaitMax));
+        return await write(late.Token).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until the work ends or the caller cancels. A later failure of the work is ignored.</summary>
+    public static Task UntilCanceledAsync(Task work, CancellationToken caller)
+    {
+        _ = work.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        return work.WaitAsync(caller);
+    }
+
+    public static bool IsPassing(GrpcException failure) =>
+        failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.ResourceExhausted
+        || failure.Message == EtcdErrors.TooManyRequests.Text || failure.Message == EtcdErrors.ProposalDropped.Text;
+
+    private async Task InTurnAsync(Func<Task> attempt)
+    {
+        await _turns.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            await attempt().ConfigureAwait(false);
+        }
+        finally
+        {
+            _turns.Release();
+        }
+    }
+}

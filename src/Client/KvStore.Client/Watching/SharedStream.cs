@@ -1,0 +1,341 @@
+using System.Threading.Channels;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// One stream that carries many watches. It always reads, whatever their readers do. When it breaks, it is opened again, and creates its watches
+/// anew. It begins with its first watch and ends with its last. Call its methods with <see cref="SharedStreams.Gate"/> held.
+/// </summary>
+#pragma warning disable CA1001 // The source has no timer, and the last watch may cancel it after the stream has failed.
+internal sealed class SharedStream(CallSender sender, bool requiresLeader, RefusedToken? refused)
+#pragma warning restore CA1001
+{
+    /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
+    public const long NoWatch = -1;
+
+    /// <summary>More than one, because another stream may have fetched the same token just before it was refused.</summary>
+    private const int TokenRefusalsMax = 3;
+
+    /// <summary>etcd drops a request for progress while any watch of the stream is behind, and lets watches catch up every 100 ms.</summary>
+    private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
+
+    private readonly SharedStreams _streams = sender.Watches;
+    private readonly HashSet<Subscription> _watches = [];
+    private readonly CancellationTokenSource _closing = new();
+    private RefusedToken? _refused = refused;
+    private Connection? _connection;
+
+    public bool RequiresLeader => requiresLeader;
+
+    public int Count => _watches.Count;
+
+    public bool HasToken(string? token) => _connection is { } connection && connection.Token == token;
+
+    public void Add(Subscription watch)
+    {
+        watch.Stream = this;
+        _watches.Add(watch);
+        _connection?.Create(watch);
+        // A stream that has been empty is sealed, so this happens once.
+        if (_watches.Count == 1)
+            ThreadPool.UnsafeQueueUserWorkItem(static stream => _ = stream.RunAsync(), this, preferLocal: false);
+    }
+
+    public void Remove(Subscription watch)
+    {
+        _connection?.Cancel(watch);
+        (watch.Stream, watch.AtMember) = (null, null);
+        _watches.Remove(watch);
+        if (_watches.Count > 0)
+            return;
+        _streams.Seal(this);
+        _ = _closing.CancelAsync();
+    }
+
+    /// <summary>A watch that is not confirmed yet asks when it is.</summary>
+    public void RequestProgress(Subscription watch)
+    {
+        if (watch.AtMember?.Id is null || _connection is not { } connection || !connection.Progress.Add(watch))
+            return;
+        connection.AskForProgress();
+        if (!connection.RepeatsProgress)
+            _ = Task.Run(() => RepeatProgressAsync(connection));
+        connection.RepeatsProgress = true;
+    }
+
+    private async Task RunAsync()
+    {
+        var (pauses, refusals, mayRenew) = (0, 0, true);
+        try
+        {
+            while (true)
+            {
+                var (connection, failure) = await ConnectAndReadAsync().ConfigureAwait(false);
+                _closing.Token.ThrowIfCancellationRequested();
+                if (connection is { WasAnswered: true })
+                    (pauses, refusals, mayRenew) = (0, 0, true);
+                if (failure is not null && !CallSender.MayResume(failure) && !sender.MayTryNext(failure, ref refusals))
+                {
+                    if (!mayRenew || connection is null || !sender.Token.Mends(failure.Message, connection.Token))
+                        throw failure;
+                    (mayRenew, _refused) = (false, new RefusedToken(connection.Token));
+                }
+
+                OnInterrupted(failure, isNew: connection is { WasAnswered: true });
+                // A learner's refusal is no outage: the next endpoint gets its turn soon.
+                await sender.PauseAsync(refusals > 0 ? 0 : pauses++, _closing.Token).ConfigureAwait(false);
+            }
+        }
+        catch (Exception failure)
+        {
+            lock (_streams.Gate)
+                OnFailed(failure);
+        }
+    }
+
+    /// <summary>Returns when the stream has ended. The connection is null if the log-in failed, and the failure if the member ended it with OK.</summary>
+    private async Task<(Connection?, GrpcException?)> ConnectAndReadAsync()
+    {
+        Connection? connection = null;
+        try
+        {
+            var token = _refused is { } old
+                ? await sender.Token.RenewAsync(old.Token, _closing.Token).ConfigureAwait(false)
+                : await sender.Token.CurrentAsync(_closing.Token).ConfigureAwait(false);
+            (_refused, connection) = (null, new Connection(token));
+            using var call = sender.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, token, requiresLeader, _closing.Token);
+            lock (_streams.Gate)
+            {
+                _connection = connection;
+                foreach (var watch in _watches)
+                    connection.Create(watch);
+            }
+
+            _ = connection.WriteAllAsync(call);
+            while (await call.MoveNextAsync(_closing.Token).ConfigureAwait(false))
+            {
+                lock (_streams.Gate)
+                    OnAnswer(connection, call.Current);
+            }
+
+            return (connection, null);
+        }
+        catch (GrpcException failure)
+        {
+            return (connection, failure);
+        }
+        finally
+        {
+            lock (_streams.Gate)
+            {
+                connection?.Close();
+                _connection = null;
+                // This drops received fragments, because the next connection starts with their revision.
+                foreach (var watch in _watches)
+                    watch.AtMember = null;
+            }
+        }
+    }
+
+    private void OnAnswer(Connection connection, WatchResponse answer)
+    {
+        connection.WasAnswered = true;
+        connection.Revision = Math.Max(connection.Revision, answer.Header?.Revision ?? 0);
+        if (answer.Created)
+            OnCreated(connection, answer);
+        else if (answer is { WatchId: NoWatch, Canceled: false })
+            OnProgress(connection, answer);
+        else if (connection.Confirmed.GetValueOrDefault(answer.WatchId) is { Owner: { } watch } atMember && atMember.Join(answer) is { } whole)
+        {
+            // A proxy may answer a request for progress with a notification for each watch.
+            if (whole.Events.Count == 0)
+            {
+                connection.Progress.Remove(watch);
+                watch.WantsProgress = false;
+            }
+
+            _streams.Deliver(watch, whole);
+        }
+    }
+
+    /// <summary>Members confirm and refuse watches in the order of the requests.</summary>
+    private void OnCreated(Connection connection, WatchResponse answer)
+    {
+        if (!connection.Unconfirmed.TryDequeue(out var atMember))
+            return;
+        if (!answer.Canceled)
+            connection.Confirm(atMember, answer.WatchId);
+        if (atMember.Owner is not { } watch)
+            return;
+        if (answer.Canceled && sender.Token.Mends(answer.CancelReason, connection.Token) && ++watch.TokenRefusals <= TokenRefusalsMax)
+        {
+            var token = new RefusedToken(connection.Token);
+            _streams.Seal(token);
+            Remove(watch);
+            _streams.Place(watch, refused: token);
+            return;
+        }
+
+        _streams.Deliver(watch, answer);
+        if (watch.WantsProgress)
+            RequestProgress(watch);
+    }
+
+    private void OnProgress(Connection connection, WatchResponse answer)
+    {
+        foreach (var watch in connection.Progress.OnAnswer())
+            _streams.Deliver(watch, answer.Clone());
+        if (connection.Progress.Waiting.Count > 0)
+            connection.AskForProgress();
+    }
+
+    /// <summary>A member reports no progress while any watch of the stream starts in the future. Such watches move to other streams.</summary>
+    private async Task RepeatProgressAsync(Connection connection)
+    {
+        for (var pauses = 0; ; pauses++)
+        {
+            await Task.Delay(BackOff.After(pauses, ProgressPause), sender.Options.Time).ConfigureAwait(false);
+            Subscription? blocked;
+            lock (_streams.Gate)
+            {
+                connection.RepeatsProgress = _connection == connection && connection.Progress.Waiting.Count > 0;
+                if (!connection.RepeatsProgress)
+                    return;
+                connection.AskForProgress();
+                blocked = connection.Progress.Waiting.FirstOrDefault(watch => watch.AtMember!.Start <= connection.Revision);
+                if (blocked is null || StartingAfter(connection.Revision).Count == 0)
+                    continue;
+            }
+
+            // A watch that the store has passed must stay: it does not block, and its start may have been compacted.
+            var current = await _streams.Revisions.CurrentAsync(blocked).ConfigureAwait(false);
+            lock (_streams.Gate)
+            {
+                connection.Revision = Math.Max(connection.Revision, current?.Revision ?? 0);
+                foreach (var watch in current is not null && _connection == connection ? StartingAfter(connection.Revision) : [])
+                {
+                    Remove(watch);
+                    _streams.Place(watch, avoided: this);
+                }
+            }
+        }
+    }
+
+    private List<Subscription> StartingAfter(long revision) => [.. _watches.Where(watch => watch.AtMember?.Start > revision)];
+
+    private void OnInterrupted(GrpcException? failure, bool isNew)
+    {
+        long? next;
+        lock (_streams.Gate)
+        {
+            next = _watches.Min(static watch => (long?)watch.Request.StartRevision);
+            var time = sender.Options.Time;
+            foreach (var watch in _watches.Where(watch => watch.OutageTimeout is { } limit
+                && time.GetElapsedTime(watch.InterruptedAt ??= time.GetTimestamp()) >= limit).ToList())
+            {
+                SharedStreams.Finish(watch, TooLong(watch, failure));
+            }
+        }
+
+        if (isNew && next is { } revision)
+            sender.Telemetry.OnWatchInterrupted(revision, failure?.Message ?? "the member ended the stream");
+    }
+
+    private GrpcException TooLong(Subscription watch, GrpcException? last) =>
+        new(new GrpcStatus(StatusCode.Unavailable, $"the watch could not continue within {watch.OutageTimeout}"), inner: last)
+        {
+            Endpoint = last?.Endpoint,
+            // A stream does not know which endpoint answered it.
+            Detail = last is { NeverSent: false, Endpoint: null }
+                ? $"{string.Join(" or ", sender.Reachability.Endpoints)}: {last.Message}"
+                : sender.Reachability.Describe(last),
+        };
+
+    /// <summary>A message that is too large ends the stream without naming its watch. So the watches are halved until that one is alone.</summary>
+    private void OnFailed(Exception failure)
+    {
+        var watches = _watches.ToList();
+        if (failure is not GrpcException { Code: StatusCode.ResourceExhausted } || watches.Count < 2)
+        {
+            watches.ForEach(watch => SharedStreams.Finish(watch, failure));
+            return;
+        }
+
+        watches.ForEach(Remove);
+        foreach (var half in watches.Chunk((watches.Count + 1) / 2))
+            Array.ForEach(half, new SharedStream(sender, requiresLeader, refused: null).Add);
+    }
+
+    /// <summary>The state of one call to a member.</summary>
+    private sealed class Connection(string? token)
+    {
+        private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new() { SingleReader = true });
+
+        public string? Token => token;
+
+        public Queue<MemberWatch> Unconfirmed { get; } = [];
+
+        public Dictionary<long, MemberWatch> Confirmed { get; } = [];
+
+        public ProgressRequests Progress { get; } = new();
+
+        public bool RepeatsProgress { get; set; }
+
+        public bool WasAnswered { get; set; }
+
+        /// <summary>The highest revision that the store is known to have.</summary>
+        public long Revision { get; set; }
+
+        public void Create(Subscription watch)
+        {
+            Unconfirmed.Enqueue(watch.AtMember = new MemberWatch(watch));
+            _requests.Writer.TryWrite(new WatchRequest { CreateRequest = new WatchCreateRequest(watch.Request) { WatchId = 0 } });
+        }
+
+        public void Confirm(MemberWatch watch, long id)
+        {
+            watch.Id = id;
+            if (watch.Owner is null)
+                Cancel(id);
+            else
+                Confirmed[id] = watch;
+        }
+
+        /// <summary>Also after a compaction: etcd keeps that watch on the stream, where it blocks progress.</summary>
+        public void Cancel(Subscription watch)
+        {
+            Progress.Remove(watch);
+            watch.AtMember?.Owner = null;
+            if (watch.AtMember?.Id is { } id && Confirmed.Remove(id))
+                Cancel(id);
+        }
+
+        public void AskForProgress()
+        {
+            Progress.OnSent();
+            _requests.Writer.TryWrite(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
+        }
+
+        public void Close() => _requests.Writer.Complete();
+
+        public async Task WriteAllAsync(DuplexCall<WatchRequest, WatchResponse> call)
+        {
+            // The caller must begin to read: a member stops reading requests while its answers wait.
+            await Task.Yield();
+            try
+            {
+                await foreach (var request in _requests.Reader.ReadAllAsync().ConfigureAwait(false))
+                    await call.WriteAsync(request).ConfigureAwait(false);
+            }
+            catch (Exception ended) when (ended is GrpcException or OperationCanceledException or InvalidOperationException)
+            {
+                // The reader gets the reason, after the answers that came before it.
+            }
+        }
+
+        private void Cancel(long id) => _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = id } });
+    }
+}

@@ -1,0 +1,156 @@
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Puts the watches of a client on a few shared streams, and keeps a slow reader from holding up the others (ADR 0043). Thread-safe. One lock,
+/// <see cref="Gate"/>, guards this type, its streams and their watches; no I/O and no code of the application runs under it.
+/// <code>
+/// begun ──► on a stream ──too much waits for the reader──► paused: cancelled at the member
+///               ▲                                             │
+///               └────────── the reader has read all ──────────┘
+/// </code>
+/// </summary>
+internal sealed class SharedStreams(CallSender sender)
+{
+    /// <summary>Streams that accept new watches, with and without a required leader each. Enough to use all members, and far below any limit of streams.</summary>
+    private const int StreamsMax = 4;
+
+    /// <summary>Answers that wait for one reader: a few values of the largest size.</summary>
+    private const long WatchBytesMax = 4 * 1024 * 1024;
+
+    /// <summary>Answers that wait for all readers. Above it, each watch holds at most <see cref="ScarceBytesMax"/> and one answer. A guess.</summary>
+    private const long BytesMax = 64 * 1024 * 1024;
+
+    private const long ScarceBytesMax = 4 * 1024;
+
+    /// <summary>The objects around an answer.</summary>
+    private const int OverheadBytes = 512;
+
+    private readonly List<SharedStream> _open = [];
+    private long _waitingBytes;
+    private ResponseHeader? _reported;
+
+    public Lock Gate { get; } = new();
+
+    public StoreRevisions Revisions { get; } = new(sender);
+
+    public long WaitingBytes => Volatile.Read(ref _waitingBytes);
+
+    public void Begin(Subscription watch)
+    {
+        lock (Gate)
+        {
+            // A start in the future is allowed, so only a read shows that the store has had the revision before it.
+            watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.LastRead);
+            if (!watch.IsEnded)
+                Place(watch);
+        }
+    }
+
+    public void RequestProgress(Subscription watch)
+    {
+        lock (Gate)
+        {
+            watch.WantsProgress = true;
+            watch.Stream?.RequestProgress(watch);
+        }
+    }
+
+    public void OnRead(Subscription watch, int bytes)
+    {
+        lock (Gate)
+        {
+            Free(watch, Math.Min(bytes, watch.WaitingBytes));
+            if (watch is { Stream: null, IsEnded: false, WaitingBytes: 0 })
+                Place(watch);
+        }
+    }
+
+    /// <summary>The reader has left.</summary>
+    public void End(Subscription watch)
+    {
+        lock (Gate)
+        {
+            Finish(watch, failure: null);
+            Free(watch, watch.WaitingBytes);
+        }
+    }
+
+    // The streams call the following methods, with the lock held.
+
+    /// <summary>Puts a watch on the stream with the fewest watches, or on a new one.</summary>
+    public void Place(Subscription watch, SharedStream? avoided = null, RefusedToken? refused = null)
+    {
+        var fitting = _open.FindAll(stream => stream.RequiresLeader == watch.RequiresLeader && stream != avoided);
+        var chosen = fitting.Count < StreamsMax ? null : fitting.MinBy(static stream => stream.Count);
+        if (chosen is null)
+            _open.Add(chosen = new SharedStream(sender, watch.RequiresLeader, refused));
+        chosen.Add(watch);
+    }
+
+    /// <summary>A stream gets no further watches.</summary>
+    public void Seal(SharedStream stream) => _open.Remove(stream);
+
+    /// <summary>A stream has its token for life. Its watches go on after the token has expired, but new ones need another stream.</summary>
+    public void Seal(RefusedToken refused) => _open.RemoveAll(stream => stream.HasToken(refused.Token));
+
+    /// <summary>Hands a complete answer to the reader, or pauses the watch.</summary>
+    public void Deliver(Subscription watch, WatchResponse answer)
+    {
+        var isFull = watch.WaitingBytes >= (_waitingBytes < BytesMax ? WatchBytesMax : ScarceBytesMax);
+        if (isFull && answer is { Created: false, Canceled: false, WatchId: not SharedStream.NoWatch })
+        {
+            // There was no event before this answer, so a compaction of those revisions must not end the watch.
+            if (answer.Events is [var first, ..])
+                watch.Request.StartRevision = Math.Max(watch.Request.StartRevision, first.Kv.ModRevision);
+            watch.Stream?.Remove(watch);
+            return;
+        }
+
+        if (answer is { Created: true, Canceled: false } && answer.Header.Revision < watch.Seen)
+        {
+            var seen = watch.Seen;
+            _ = Task.Run(() => CheckStoreAsync(watch, seen));
+        }
+
+        if (!watch.Follow(answer))
+            return;
+        var bytes = OverheadBytes + answer.CalculateSize();
+        _waitingBytes += bytes;
+        watch.Add(answer, bytes);
+        if (answer.Canceled)
+            Finish(watch, failure: null);
+    }
+
+    /// <summary>The reader gets the answers that wait, and then the failure.</summary>
+    public static void Finish(Subscription watch, Exception? failure)
+    {
+        watch.Stream?.Remove(watch);
+        watch.End(failure);
+    }
+
+    private void Free(Subscription watch, long bytes)
+    {
+        watch.WaitingBytes -= bytes;
+        _waitingBytes -= bytes;
+    }
+
+    /// <summary>A member would wait silently until its revision reaches the watch's start, and then send changes of another history.</summary>
+    private async Task CheckStoreAsync(Subscription watch, long seen)
+    {
+        if (await Revisions.CurrentAsync(watch).ConfigureAwait(false) is not { } current || current.Revision >= seen)
+            return;
+        if (!ReferenceEquals(Interlocked.Exchange(ref _reported, current), current))
+            sender.Telemetry.Log.StoreReplaced(seen, current.Revision);
+        lock (Gate)
+        {
+            if (!watch.IsEnded)
+                Deliver(watch, ReplacedStore.Cancellation(current, seen));
+        }
+    }
+}
+
+/// <summary>A token that a member has refused. Null: the client sent none.</summary>
+internal sealed record RefusedToken(string? Token);

@@ -1,0 +1,65 @@
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Finds the current revision of the store. A member that reports a low revision may only be behind; a linearizable read tells. Callers that wait
+/// at the same time share one read. Thread-safe.
+/// </summary>
+#pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
+internal sealed class StoreRevisions(CallSender sender)
+#pragma warning restore CA1001
+{
+    private readonly SemaphoreSlim _reading = new(1);
+    private long _lastRead;
+    private long _readsBegun;
+    private (long Number, ResponseHeader? Header) _last;
+
+    /// <summary>The revision in the answer to the client's last read of keys. The store has had it.</summary>
+    public long LastRead
+    {
+        get => Volatile.Read(ref _lastRead);
+        set => Volatile.Write(ref _lastRead, value);
+    }
+
+    /// <summary>The header of a read that began after this call. It waits for the end of an outage. Null if the read is refused or not needed any more.</summary>
+    /// <param name="watch">A watch that a member has accepted, so the client may read its keys.</param>
+    public async Task<ResponseHeader?> CurrentAsync(Subscription watch)
+    {
+        var asked = Interlocked.Read(ref _readsBegun);
+        await _reading.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            for (var pauses = 0; _last.Number <= asked && !watch.IsEnded; pauses++)
+            {
+                try
+                {
+                    _last = (Interlocked.Increment(ref _readsBegun), await ReadAsync(watch.Request).ConfigureAwait(false));
+                }
+                catch (GrpcException away) when (CleanUps.IsPassing(away))
+                {
+                    await sender.PauseAsync(pauses, CancellationToken.None).ConfigureAwait(false);
+                }
+            }
+
+            return _last.Number > asked ? _last.Header : null;
+        }
+        catch (Exception refused) when (refused is GrpcException or ObjectDisposedException)
+        {
+            return null;
+        }
+        finally
+        {
+            _reading.Release();
+        }
+    }
+
+    private async Task<ResponseHeader> ReadAsync(WatchCreateRequest watched)
+    {
+        var request = new RangeRequest { Key = watched.Key.IsEmpty ? KeyRange.All.Key : watched.Key, CountOnly = true };
+        var answer = await sender.ReadAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, CancellationToken.None).ConfigureAwait(false);
+        LastRead = answer.Header.Revision;
+        return answer.Header;
+    }
+}

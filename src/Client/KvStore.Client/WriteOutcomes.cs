@@ -1,0 +1,57 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol;
+
+namespace KvStore.Client;
+
+/// <summary>
+/// Decides whether a failed write is known to have changed nothing. That needs proof: the request was not sent, or the server's status is one
+/// that it gives only for requests without effect. Any other failure has an unknown outcome, and gets the code that says so.
+/// </summary>
+internal static class WriteOutcomes
+{
+    /// <summary>Refusals that come with the code Unknown. The Lock and Election services give that code to all errors, also to timeouts.</summary>
+    private static readonly HashSet<string> _refusalsWithoutCode =
+    [
+        .. new[]
+        {
+            EtcdErrors.TooManyRequests, EtcdErrors.ProposalDropped, EtcdErrors.MemberNotEnoughStarted, EtcdErrors.PasswordTooLong,
+            EtcdErrors.ElectionNotLeader, EtcdErrors.LeaderFieldMissing, EtcdErrors.EmptyKey, EtcdErrors.LeaseNotFound, EtcdErrors.NoSpace,
+            EtcdErrors.RequestTooLarge, EtcdErrors.PermissionDenied, EtcdErrors.InvalidAuthToken, EtcdErrors.UserEmpty, EtcdErrors.AuthOldRevision,
+        }.Select(static error => error.Text),
+        "mutex: session is expired",
+    ];
+
+    /// <summary>Whether this failure of one attempt proves that the attempt had no effect.</summary>
+    public static bool IsRefusal(GrpcException failure, IMessage request)
+    {
+        // An attempt gets its endpoint when it is handed to a connection.
+        if (failure.NeverSent || failure.IsOfLogIn || failure.Endpoint is null)
+            return true;
+        var text = failure.Status.Message;
+        return failure.Code switch
+        {
+            StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.AlreadyExists or StatusCode.PermissionDenied
+                or StatusCode.FailedPrecondition or StatusCode.OutOfRange or StatusCode.Unimplemented or StatusCode.Unauthenticated => true,
+            // gRPC has this code also for an answer that is too large, with the same text as for a request. Only the size tells them apart.
+            StatusCode.ResourceExhausted => failure.InnerException is null && (IsOfStore(text) || NamesSizeOf(request, text)),
+            StatusCode.DataLoss => text == EtcdErrors.Corrupt.Text,
+            StatusCode.Unknown => _refusalsWithoutCode.Contains(text),
+            _ => false,
+        };
+    }
+
+    public static bool SaysUnknown(GrpcException failure) =>
+        failure is { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded, NeverSent: false };
+
+    /// <summary>The same failure as an unknown outcome. The original is its inner exception.</summary>
+    public static GrpcException AsUnknown(GrpcException failure) =>
+        new(failure.Status with { Code = StatusCode.Unavailable }, failure.Trailers, failure) { Endpoint = failure.Endpoint, Detail = failure.Detail };
+
+    private static bool IsOfStore(string text) =>
+        text.StartsWith("etcdserver: ", StringComparison.Ordinal) || text.StartsWith("kvstore: ", StringComparison.Ordinal);
+
+    private static bool NamesSizeOf(IMessage request, string text) => text.StartsWith(
+        string.Create(CultureInfo.InvariantCulture, $"grpc: received message larger than max ({request.CalculateSize()} vs. "), StringComparison.Ordinal);
+}

@@ -1,0 +1,24 @@
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Protocol;
+
+/// <summary>
+/// The answer that ends a watch whose store has come back with a lower revision. It looks like a compaction, because after that every etcd
+/// client reads its keys again. Only the .NET client and the gRPC proxy make it.
+/// </summary>
+public static class ReplacedStore
+{
+    private const string Heading = "kvstore: the store was restored or emptied: ";
+
+    /// <param name="current">The header of a linearizable read.</param>
+    /// <param name="seen">A higher revision that the store had before.</param>
+    public static WatchResponse Cancellation(ResponseHeader current, long seen) => new()
+    {
+        Header = current,
+        Canceled = true,
+        CompactRevision = current.Revision,
+        CancelReason = FormattableString.Invariant($"{Heading}its revision went back from {seen} to {current.Revision}"),
+    };
+
+    public static bool IsCancellation(WatchResponse answer) => answer.CancelReason.StartsWith(Heading, StringComparison.Ordinal);
+}

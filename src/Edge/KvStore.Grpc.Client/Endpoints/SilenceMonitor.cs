@@ -1,0 +1,141 @@
+namespace KvStore.Grpc.Client;
+
+/// <summary>
+/// Finds out whether a quiet connection still works, while calls wait on it (ADR 0042). Thread-safe.
+/// <code>
+/// quiet ──half of the limit──► probe sent ──a sixth──► suspect: new calls avoid it, all endpoints are probed ──a third──► closed
+/// </code>
+/// Any byte from the server ends this. The connection is closed only if its server answers on a second connection, or accepts none while
+/// another server answers. Otherwise the calls have nowhere to go, or the cause is a busy server or this process.
+/// </summary>
+/// <remarks>
+/// It counts steps instead of measuring time, so a pause of this process is one step. The steps are in real time, like the HTTP handler's
+/// pings: a test that moves its clock must not lose its connections.
+/// </remarks>
+internal sealed class SilenceMonitor(Endpoint endpoint, IReadOnlyList<Endpoint> all, TimeSpan limit, CancellationToken disposed)
+{
+    private const int Steps = 6;
+    private const int StepsToProbe = 3;
+
+    /// <summary>Keeps a tiny limit from becoming a busy loop.</summary>
+    private static readonly TimeSpan _stepMin = TimeSpan.FromMilliseconds(10);
+
+    private readonly TimeSpan _step = limit / Steps > _stepMin ? limit / Steps : _stepMin;
+    private volatile Quiet? _quiet;
+    private int _calls;
+    private int _isRunning;
+
+    public bool IsSuspect => _quiet is { IsSuspect: true, Lasts: true };
+
+    public OpenCall BeginCall()
+    {
+        Interlocked.Increment(ref _calls);
+        if (Volatile.Read(ref _isRunning) == 0 && Interlocked.Exchange(ref _isRunning, 1) == 0)
+            ThreadPool.UnsafeQueueUserWorkItem(static monitor => _ = monitor.RunAsync(), this, preferLocal: false);
+        return new OpenCall(this);
+    }
+
+    public void EndCall()
+    {
+        Interlocked.Decrement(ref _calls);
+        // The caller gave up without an answer. Its next attempt should go elsewhere.
+        if (_quiet is { Steps: > 0, Lasts: true } quiet)
+            quiet.IsSuspect = true;
+    }
+
+    private async Task RunAsync()
+    {
+        try
+        {
+            do
+            {
+                while (Volatile.Read(ref _calls) > 0)
+                    await FollowAsync(_quiet = new Quiet(endpoint.Connection)).ConfigureAwait(false);
+                Interlocked.Exchange(ref _isRunning, 0);
+            }
+            while (Volatile.Read(ref _calls) > 0 && Interlocked.Exchange(ref _isRunning, 1) == 0);
+        }
+        catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
+        {
+            // The channel was disposed.
+        }
+    }
+
+    /// <summary>Returns when bytes have arrived, or the connection is closed.</summary>
+    private async Task FollowAsync(Quiet quiet)
+    {
+        if (!await LastsAsync(quiet, StepsToProbe).ConfigureAwait(false))
+            return;
+        using var probe = new SilenceProbe(endpoint);
+        if (!await LastsAsync(quiet, 1).ConfigureAwait(false))
+            return;
+        quiet.IsSuspect = true;
+        while (quiet.Lasts && !await IsDeadAsync(quiet, probe).ConfigureAwait(false))
+            await LastsAsync(quiet, 1).ConfigureAwait(false);
+        if (!quiet.Lasts)
+            return;
+        endpoint.OnSilent(limit);
+        quiet.Connection!.Abort();
+    }
+
+    /// <summary>Probes the same server on a second connection, and all other servers.</summary>
+    private async Task<bool> IsDeadAsync(Quiet quiet, SilenceProbe first)
+    {
+        using var twin = endpoint.Twin();
+        var probes = all.Where(other => other != endpoint).Prepend(twin).Select(static each => new SilenceProbe(each)).ToList();
+        try
+        {
+            // The first probe is not sent while all streams of its connection are in use. A server that accepts a connection is alive, but slow.
+            bool IsProven() => (first.IsSent && probes[0].IsAnswered) || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
+
+            // Twice, because a server that has just woken up answers on both connections, in any order.
+            for (var wasProven = false; await LastsAsync(quiet, 1).ConfigureAwait(false); wasProven = IsProven())
+            {
+                if (wasProven && IsProven())
+                    return true;
+                if (!IsProven() && probes[0].HasEnded)
+                    break;
+            }
+
+            // A server that answers needs no new connection for each step.
+            await LastsAsync(quiet, probes[0].IsAnswered ? Steps : 0).ConfigureAwait(false);
+            return false;
+        }
+        finally
+        {
+            probes.ForEach(static probe => probe.Dispose());
+        }
+    }
+
+    private async Task<bool> LastsAsync(Quiet quiet, int steps)
+    {
+        for (var i = 0; i < steps; i++, quiet.Steps++)
+        {
+            await Task.Delay(_step, disposed).ConfigureAwait(false);
+            if (!quiet.Lasts)
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>A time in which nothing has arrived on a connection.</summary>
+    private sealed class Quiet(DialedStream? connection)
+    {
+        private readonly int _reads = connection?.Reads ?? 0;
+
+        public DialedStream? Connection => connection;
+
+        public bool Lasts => connection is { IsOpen: true } && connection.Reads == _reads;
+
+        public int Steps { get; set; }
+
+        public bool IsSuspect { get; set; }
+    }
+}
+
+/// <summary>A call that waits on a connection. Dispose it exactly once.</summary>
+internal readonly struct OpenCall(SilenceMonitor monitor) : IDisposable
+{
+    public void Dispose() => monitor.EndCall();
+}

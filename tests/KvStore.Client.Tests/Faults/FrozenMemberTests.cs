@@ -1,0 +1,33 @@
+using System.Diagnostics;
+using KvStore.Testing;
+
+namespace KvStore.Client.Tests;
+
+/// <summary>The default settings, while the process of one of three members is stopped.</summary>
+[Trait("Machine", "quiet")]
+public sealed class FrozenMemberTests(ITestOutputHelper output)
+{
+    /// <summary>Method: the leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at that member.</summary>
+    [Theory]
+    [InlineData(Members.Ours)]
+    [InlineData(Members.Etcd)]
+    public async Task ReadsAndWaitingLocks_GoOnWithinFiveSeconds(string which)
+    {
+        using var cluster = await ThreeMembers.StartAsync(which);
+        using var client = new KvClient(cluster.Endpoints);
+        await using var holder = await client.OpenSessionAsync(TimeSpan.FromMinutes(5));
+        await using var waiter = await client.OpenSessionAsync(TimeSpan.FromMinutes(5));
+        var held = await Task.WhenAll(Enumerable.Range(0, 6).Select(i => holder.LockAsync($"door/{i}")));
+        var waiting = Enumerable.Range(0, 6).Select(i => waiter.LockAsync($"door/{i}")).ToList();
+        await Until.TrueAsync(async () => await client.Kv.CountAsync(KeyRange.Prefix("door/")) == 12);
+        var leader = await cluster.LeaderAsync();
+
+        leader.Process.Signal(ChildProcess.SignalStop);
+        var clock = Stopwatch.StartNew();
+        var reads = Enumerable.Range(0, 12).Select(_ => client.Kv.GetAsync("key")).ToList();
+        await Task.WhenAll([.. held.Select(static each => each.DisposeAsync().AsTask()), .. reads, .. waiting]).WaitAsync(Limits.Patience);
+
+        output.WriteLine($"went on after {clock.Elapsed}");
+        clock.Elapsed.Should().BeLessThan(TimeSpan.FromSeconds(5));
+    }
+}

@@ -1,0 +1,78 @@
+using System.Collections.Concurrent;
+using KvStore.Client.Extensions;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using Microsoft.Extensions.Configuration;
+
+namespace KvStore.Client.Tests;
+
+/// <summary>A store that comes back with a lower revision.</summary>
+public sealed class ReplacedStoreTests
+{
+    [Theory]
+    [InlineData(Members.Ours)]
+    [InlineData(Members.Etcd)]
+    public async Task EmptiedStore_EndsWatches_AndConfigurationIsLoadedAgain(string which)
+    {
+        using var folder = new TestFolder();
+        using var member = Members.Make(which, folder.Combine("data"), "--unsafe-no-fsync");
+        member.Start();
+        await member.UntilReadyAsync();
+        using var log = new KeptLog();
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limits.Patience, LoggerFactory = log });
+        for (var i = 0; i < 5; i++)
+            await client.Kv.PutAsync("app/Old", "old");
+        var failures = new ConcurrentQueue<Exception>();
+        var options = new KvStoreConfigurationOptions { Client = client.Options, Prefix = "app/", OnFailure = failures.Enqueue };
+        using var root = (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(options).Build();
+        await using var watch = await client.Watch.StartAsync("quiet");
+
+        await member.KillAsync();
+        Directory.Delete(folder.Combine("data"), recursive: true);
+        member.Start();
+
+        var ended = (await Awaiting(() => watch.ReadAsync(Limits.Patient()).AsTask()).Should().ThrowExactlyAsync<CompactedException>()).Which;
+        (ended.IsStoreReplaced, ended.Message).Should().Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
+        await log.UntilAsync("Warning: The store's revision went back from 6 to 1");
+        await Until.TrueAsync(() => Task.FromResult(root["Old"] is null));
+        failures.OfType<CompactedException>().Should().ContainSingle().Which.IsStoreReplaced.Should().BeTrue();
+        await client.Kv.PutAsync("app/New", "new");
+        await Until.TrueAsync(() => Task.FromResult(root["New"] == "new"));
+    }
+
+    /// <summary>Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.</summary>
+    [Theory]
+    [InlineData(9, false)]
+    [InlineData(3, true)]
+    public async Task Watch_AfterARead_IsEndedOnlyIfTheStoreAndNotJustTheMemberIsBehind(long current, bool isReplaced)
+    {
+        var reads = 0;
+        var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .Unary(ScriptedMember.Range, (_, _) =>
+            {
+                var revision = ++reads == 1 ? 9 : current;
+                if (reads > 1 && !isReplaced)
+                    asked.TrySetResult();
+                return new RangeResponse { Header = new ResponseHeader { Revision = revision } };
+            })
+            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 3 }, Created = true });
+                await asked.Task.WaitAsync(call.CancellationToken);
+                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 10 }, Events = { new Protocol.Mvcc.Event { Kv = new() { ModRevision = 10 } } } });
+                await requests.MoveNext(call.CancellationToken);
+            }));
+        using var client = new KvClient(member.Endpoint);
+        var read = await client.Kv.GetRangeAsync("key");
+
+        var first = client.Watch.WatchAsync("key", new WatchOptions { From = read.Revision.Next }, Limits.Patient()).FirstAsync().AsTask();
+
+        if (isReplaced)
+            await Awaiting(() => first).Should().ThrowExactlyAsync<CompactedException>();
+        else
+            (await first).Revision.Should().Be(new Revision(10));
+    }
+}

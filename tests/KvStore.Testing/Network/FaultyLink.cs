@@ -1,0 +1,191 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using System.Threading.Channels;
+
+namespace KvStore.Testing;
+
+public enum LinkFault
+{
+    None,
+
+    /// <summary>The client's bytes are lost. A connection that has lost bytes is silent in both directions once the fault is over.</summary>
+    DropsRequests,
+
+    /// <summary>The member's bytes are lost, with the same consequence.</summary>
+    DropsAnswers,
+
+    /// <summary>All bytes wait. Afterwards they arrive, even if their client has given up long ago.</summary>
+    Freezes,
+
+    /// <summary>All connections are reset, also new ones.</summary>
+    Resets,
+
+    /// <summary>All bytes take a tenth of a second.</summary>
+    Delays,
+}
+
+/// <summary>A TCP link on loopback between clients and one member, with a fault that a test switches on and off.</summary>
+public sealed class FaultyLink : IAsyncDisposable
+{
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Between two pieces that were frozen, so that the member works on a request before it reads that the request is cancelled.</summary>
+    private static readonly TimeSpan ThawPause = TimeSpan.FromMilliseconds(20);
+
+    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+    private readonly CancellationTokenSource _closing = new();
+    private readonly ConcurrentDictionary<Socket, bool> _clients = [];
+    private readonly int _memberPort;
+    private readonly Task _accepting;
+    private volatile Phase _phase = new(LinkFault.None);
+    private int _held;
+    private int _connections;
+
+    public FaultyLink(int memberPort)
+    {
+        _memberPort = memberPort;
+        _listener.Start();
+        _accepting = AcceptAsync();
+    }
+
+    public string Endpoint => _listener.LocalEndpoint.ToString()!;
+
+    /// <summary>Pieces that were read and are not delivered yet.</summary>
+    public int Held => Volatile.Read(ref _held);
+
+    /// <summary>Connections that were accepted so far.</summary>
+    public int Connections => Volatile.Read(ref _connections);
+
+    public void Set(LinkFault fault)
+    {
+        var before = _phase;
+        _phase = new Phase(fault);
+        before.Over.TrySetResult();
+        foreach (var client in fault == LinkFault.Resets ? _clients.Keys : [])
+            client.Close(timeout: 0);
+    }
+
+    /// <summary>As <see cref="LinkFault.Freezes"/>, but new connections work.</summary>
+    public void FreezeOpenConnections() => _phase = new Phase(LinkFault.Freezes) { ConnectionsMax = Connections };
+
+    public async ValueTask DisposeAsync()
+    {
+        await _closing.CancelAsync();
+        await _accepting;
+        _listener.Dispose();
+        _closing.Dispose();
+    }
+
+    private async Task AcceptAsync()
+    {
+        var connections = new List<Task>();
+        try
+        {
+            while (true)
+            {
+                connections.Add(CarryAsync(await _listener.AcceptSocketAsync(_closing.Token).ConfigureAwait(false)));
+                connections.RemoveAll(static connection => connection.IsCompleted);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            await Task.WhenAll(connections).ConfigureAwait(false);
+        }
+    }
+
+    private async Task CarryAsync(Socket client)
+    {
+        var number = Interlocked.Increment(ref _connections);
+        using var member = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        _clients[client] = true;
+        try
+        {
+            client.NoDelay = true;
+            if (_phase.Fault == LinkFault.Resets)
+                return;
+            await member.ConnectAsync(IPAddress.Loopback, _memberPort, _closing.Token).ConfigureAwait(false);
+            var line = new Line(number);
+            await Task.WhenAll(PassAsync(client, member, LinkFault.DropsRequests, line), PassAsync(member, client, LinkFault.DropsAnswers, line))
+                .ConfigureAwait(false);
+        }
+        catch (Exception ended) when (IsEnd(ended))
+        {
+            // The client finds its connection closed.
+        }
+        finally
+        {
+            _clients.TryRemove(client, out _);
+            client.Dispose();
+        }
+    }
+
+    private async Task PassAsync(Socket from, Socket to, LinkFault dropping, Line line)
+    {
+        var pieces = Channel.CreateUnbounded<(byte[] Bytes, Phase Phase, Task Delayed)>();
+        var reading = ReadAsync(from, line, pieces.Writer);
+        await foreach (var (bytes, phase, delayed) in pieces.Reader.ReadAllAsync().ConfigureAwait(false))
+        {
+            try
+            {
+                await delayed.ConfigureAwait(false);
+                if (phase.Fault == LinkFault.Freezes)
+                    await phase.Over.Task.WaitAsync(_closing.Token).ConfigureAwait(false);
+                if (phase.Fault == dropping)
+                    line.DamagedSince ??= phase;
+                if (phase.Fault != dropping && (line.DamagedSince ?? phase) == phase)
+                    await to.SendAsync(bytes, _closing.Token).ConfigureAwait(false);
+                if (phase.Fault == LinkFault.Freezes)
+                    await Task.Delay(ThawPause, _closing.Token).ConfigureAwait(false);
+            }
+            catch (Exception ended) when (IsEnd(ended))
+            {
+                // The other direction may still have bytes to deliver.
+            }
+
+            Interlocked.Decrement(ref _held);
+        }
+
+        await reading.ConfigureAwait(false);
+        to.Dispose();
+    }
+
+    private async Task ReadAsync(Socket from, Line line, ChannelWriter<(byte[], Phase, Task)> pieces)
+    {
+        var buffer = new byte[64 * 1024];
+        try
+        {
+            while (await from.ReceiveAsync(buffer, _closing.Token).ConfigureAwait(false) is > 0 and var length)
+            {
+                var phase = _phase is var current && line.Number <= current.ConnectionsMax ? current : new Phase(LinkFault.None);
+                Interlocked.Increment(ref _held);
+                pieces.TryWrite((buffer[..length], phase, phase.Fault == LinkFault.Delays ? Task.Delay(Delay) : Task.CompletedTask));
+            }
+        }
+        catch (Exception ended) when (IsEnd(ended))
+        {
+            // What was read before is still delivered.
+        }
+
+        pieces.Complete();
+    }
+
+    private static bool IsEnd(Exception failure) => failure is SocketException or ObjectDisposedException or OperationCanceledException;
+
+    private sealed class Phase(LinkFault fault)
+    {
+        public LinkFault Fault => fault;
+
+        /// <summary>Later connections do not have the fault.</summary>
+        public int ConnectionsMax { get; init; } = int.MaxValue;
+
+        public TaskCompletionSource Over { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+
+    private sealed class Line(int number)
+    {
+        public int Number => number;
+
+        public Phase? DamagedSince { get; set; }
+    }
+}
