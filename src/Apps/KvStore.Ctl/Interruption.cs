@@ -16,6 +16,7 @@ internal sealed class Interruption : IDisposable
     private readonly List<PosixSignalRegistration> _registrations = [];
     private volatile int _signal;
     private volatile bool _isReaderGone;
+    private int _interrupts;
 
     public CancellationToken Stopping => _stopping.Token;
 
@@ -38,11 +39,12 @@ internal sealed class Interruption : IDisposable
             _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGCONT, static context => context.Cancel = true));
         }
 
-        Handle(PosixSignal.SIGINT, Interrupt, secondEndsAtOnce: true);
+        // Handlers run on different threads, so an interrupt may arrive after a signal that was sent later. Only two interrupts give up a lock.
+        Handle(PosixSignal.SIGINT, Interrupt, () => !holdsLock || Interlocked.Increment(ref _interrupts) > 1);
         // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
-        Handle(PosixSignal.SIGTERM, Terminate, secondEndsAtOnce: !holdsLock);
+        Handle(PosixSignal.SIGTERM, Terminate, () => !holdsLock);
         if (holdsLock)
-            Handle(PosixSignal.SIGHUP, HangUp, secondEndsAtOnce: false);
+            Handle(PosixSignal.SIGHUP, HangUp, static () => false);
     }
 
     /// <summary>The reader of standard output or error is gone. SIGPIPE ends etcdctl then.</summary>
@@ -83,9 +85,10 @@ internal sealed class Interruption : IDisposable
         return _isReaderGone ? BrokenPipe : 0;
     }
 
-    private void Handle(PosixSignal signal, int number, bool secondEndsAtOnce) => _registrations.Add(PosixSignalRegistration.Create(signal, context =>
+    private void Handle(PosixSignal signal, int number, Func<bool> secondEndsAtOnce) => _registrations.Add(PosixSignalRegistration.Create(signal, context =>
     {
-        context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !secondEndsAtOnce;
+        var isInsistent = secondEndsAtOnce();
+        context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !isInsistent;
         _ = _stopping.CancelAsync();
         if (number != Interrupt)
             _ = _terminating.CancelAsync();

@@ -27,7 +27,7 @@ public sealed class LockSignalTests(OneMember member)
         (holder.ExitCode, holder.Errors, await IsHeldAsync()).Should().Be((code, "", false));
     }
 
-    /// <summary>Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice.</summary>
+    /// <summary>Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice, and one interrupt may follow.</summary>
     [Fact]
     public async Task Terminate_ReachesTheProgram_AndTheLockIsHeldUntilItHasEnded()
     {
@@ -38,6 +38,7 @@ public sealed class LockSignalTests(OneMember member)
         holder.Signal(ChildProcess.SignalTerminate);
         await holder.UntilPrintedAsync("stopping");
         holder.Signal(ChildProcess.SignalTerminate);
+        holder.Signal(ChildProcess.SignalInterrupt);
         (await IsHeldAsync()).Should().BeTrue();
         await File.WriteAllTextAsync(folder.Combine("done"), "");
         await holder.WaitForExitAsync(Limit);
