@@ -25,6 +25,9 @@ public sealed record NodePlatform
     /// <summary>Called by the Apply lane for each entry, in the order of the log and before the entry's reply. Must not block or throw.</summary>
     public Action<AppliedEntry>? OnApplied { get; init; }
 
+    /// <summary>Null unless the member has an archive.</summary>
+    public IChangeObserver? Changes { get; init; }
+
     /// <summary>
     /// Called before this run's first vote or entry, by the Log lane, and before each installed snapshot, by the Background lane. May
     /// wait for the disk. An exception stops the member.

@@ -53,7 +53,10 @@ public sealed class StoreBatch
         return _bytes.WrittenSpan;
     }
 
-    public Reader Read() => new(_bytes.WrittenSpan[HeaderBytes..]);
+    public Reader Read() => ReadFrom(HeaderBytes);
+
+    /// <summary>The records that were added since the batch had this <see cref="Length"/>.</summary>
+    public Reader ReadFrom(int length) => new(_bytes.WrittenSpan[length..]);
 
     private void Begin(byte tag, ReadOnlySpan<byte> key)
     {

@@ -25,6 +25,9 @@ public static class StateTables
     /// </summary>
     public static ReadOnlySpan<byte> Limits => "aq"u8;
 
+    /// <summary>Followed by the lease, without a value: see <see cref="PutOrphan"/>. etcd's file has no such records.</summary>
+    public static ReadOnlySpan<byte> Orphans => "o"u8;
+
     /// <summary>Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these keys.</summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 

@@ -12,6 +12,9 @@ public static class StoredRevisions
     /// <summary>The highest valid revision. It leaves space for more writes than a cluster can ever make; a higher one means damage.</summary>
     public static readonly Revision RevisionMax = new(long.MaxValue / 2);
 
+    /// <summary>The start of the keys of all revisions.</summary>
+    public static ReadOnlySpan<byte> Prefix => [StoreKeys.RevisionTable];
+
     /// <exception cref="StorageException">The store was written by version 0.1.0, which used another layout.</exception>
     public static void RefuseFormerLayout(IOrderedStore store)
     {
@@ -24,6 +27,15 @@ public static class StoredRevisions
     public static IStoreScan Scan(IOrderedStore store) => store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
 
     public static ItemRevision PlaceOf(ReadOnlySpan<byte> scannedKey) => StoreKeys.ReadRevisionKey(scannedKey);
+
+    public static bool IsPair(ReadOnlySpan<byte> storeKey) => storeKey[0] == StoreKeys.RevisionTable;
+
+    /// <summary>The revision, if this is the row that a compaction writes.</summary>
+    public static Revision? CompactionOf(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value) =>
+        storeKey.SequenceEqual(MetaRecords.ScheduledKey) ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value)) : null;
+
+    /// <summary>Why <see cref="TryPut"/> would refuse a put or a tombstone; null if it would not.</summary>
+    public static string? FaultOf(ItemRevision revision, ReadOnlySpan<byte> pair) => Validate(revision, isTombstone: null, pair, out _, out _);
 
     /// <summary>True if a stored pair is a tombstone, which contains only the key.</summary>
     public static bool IsTombstone(ReadOnlySpan<byte> pair)
@@ -51,14 +63,8 @@ public static class StoredRevisions
     public static string? TryPut(StoreBatch batch, ItemRevision revision, bool isTombstone, ReadOnlySpan<byte> pair, ByteWriter scratch, out LeaseId lease)
     {
         lease = LeaseId.None;
-        if (revision.Main <= Revision.Zero || revision.Main > RevisionMax || revision.Sub is < 0 or > int.MaxValue)
-            return "a revision is out of range";
-        if (Read(revision, pair, out var key, out var record) is { } wrong)
+        if (Validate(revision, isTombstone, pair, out var key, out var record) is { } wrong)
             return wrong;
-        if (isTombstone != IsTombstone(pair))
-            return "a revision and its pair do not agree whether the key was deleted";
-        if (!isTombstone && (record.Version < 1 || record.Created < 1 || record.Created > record.Main))
-            return "a pair has no version";
         Span<byte> revisionKey = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(revisionKey, revision);
         batch.Put(revisionKey, pair);
@@ -109,6 +115,19 @@ public static class StoredRevisions
         var sum = Crc32C.Append(Crc32C.Of(key), System.Runtime.InteropServices.MemoryMarshal.AsBytes(numbers));
         balance = isPair ? sum : -(long)sum;
         return true;
+    }
+
+    private static string? Validate(ItemRevision revision, bool? isTombstone, ReadOnlySpan<byte> pair, out ReadOnlySpan<byte> key, out VersionRecord record)
+    {
+        var wrong = Read(revision, pair, out key, out record);
+        if (revision.Main <= Revision.Zero || revision.Main > RevisionMax || revision.Sub is < 0 or > int.MaxValue)
+            return "a revision is out of range";
+        if (wrong is not null)
+            return wrong;
+        var hasOnlyKey = IsTombstone(pair);
+        if (isTombstone == !hasOnlyKey)
+            return "a revision and its pair do not agree whether the key was deleted";
+        return !hasOnlyKey && (record.Version < 1 || record.Created < 1 || record.Created > record.Main) ? "a pair has no version" : null;
     }
 
     private static string? Read(ItemRevision revision, ReadOnlySpan<byte> pair, out ReadOnlySpan<byte> key, out VersionRecord record)

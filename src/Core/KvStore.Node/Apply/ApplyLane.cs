@@ -23,6 +23,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private readonly ITraceSink _trace;
     private readonly Action<ClusterFacts>? _onFacts;
     private readonly AppliedEntries? _observed;
+    private readonly IChangeObserver? _changes;
     private readonly ILaneFactory _lanes;
     private readonly Action _postLeasesDue;
     private readonly LeaseClock _leaseClock;
@@ -62,6 +63,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _trace = platform.Trace;
         _onFacts = platform.OnClusterFacts;
         _observed = platform.OnApplied is { } observer ? new AppliedEntries(observer) : null;
+        _changes = platform.Changes;
+        _changes?.OnStore(store.Current.Store, applier.State.Index, store.Current.Mvcc.Writer.Current);
         _lanes = platform.Lanes;
         // If the lane is full, this message is dropped, and the next tick does the work.
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
@@ -180,7 +183,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     {
         _meter.Count(1);
         var entry = MembershipCodec.OrNothing(committed);
+        var batchBytes = _applier.BatchBytes;
         var reply = _observed is null ? _applier.Apply(entry, _now) : _observed.Apply(_applier, entry, _now);
+        _changes?.OnApplied(entry, _store.Current.Mvcc.Writer.Batch.ReadFrom(batchBytes), _store.Current.Mvcc.Writer.Current);
         var command = entry.Kind == LogEntryKind.Command ? entry.Data : default;
         _trace.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0) { Data = command });
         _last = new AppliedState(entry.Index, entry.Term);
@@ -231,6 +236,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         if (_pendingEntries == 0)
             return;
         _store.Announce(_applier);
+        _changes?.BeforeCommit(_store.Current.Mvcc.Writer.Batch, _last.Index);
         var bytes = _applier.BatchBytes;
         var committed = _applier.Commit();
         _store.Publish(_applier);
@@ -381,6 +387,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _physicalCompactions.Clear();
         _defragmentations.Clear();
         _store.Replace(now, _applier);
+        _changes?.OnStore(now.Store, _last.Index, now.Mvcc.Writer.Current);
         _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc)));
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
         _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));

@@ -31,7 +31,12 @@ public static class SnapshotRestore
     /// <param name="bump">The number that is added to the revision; see <see cref="SnapshotImport"/>.</param>
     /// <returns>The revision of the restored data.</returns>
     public static Revision Run(
-        IFileSystem files, IOrderedStoreProvider stores, ITraceSink trace, SnapshotSource source, BootstrapPlan founding, NodeOptions options, long bump)
+        IFileSystem files, IOrderedStoreProvider stores, ITraceSink trace, SnapshotSource source, BootstrapPlan founding, NodeOptions options, long bump) =>
+        Run(files, stores, trace, store => SnapshotImport.Run(source, store, bump), founding, options);
+
+    /// <summary>The same for data from another source. <paramref name="fill"/> writes it to an empty store, and returns its revision.</summary>
+    public static Revision Run(
+        IFileSystem files, IOrderedStoreProvider stores, ITraceSink trace, Func<IOrderedStore, Revision> fill, BootstrapPlan founding, NodeOptions options)
     {
         Check.That(founding.IsFounder, "a snapshot is restored only to start a new cluster");
         // As in etcd, the log starts with one entry for each founding member.
@@ -43,7 +48,7 @@ public static class SnapshotRestore
         Revision revision;
         using (var store = stores.Open(path))
         {
-            revision = SnapshotImport.Run(source, store, bump);
+            revision = fill(store);
             FoundCluster(store, founding, index);
         }
 
