@@ -1,8 +1,20 @@
+using System.Runtime.InteropServices;
+
 namespace KvStore.Platform.Linux;
 
 /// <summary>For files outside of a member's log and store, which are written with .NET's own types.</summary>
 public static class FileNames
 {
+    /// <summary>Gives a file a second name, unless that exists. File.Move checks first and then renames, which replaces a rival's file.</summary>
+    /// <exception cref="StorageException">The link failed for another reason.</exception>
+    public static bool TryLink(string file, string name)
+    {
+        if (Libc.Link(file, name) == 0)
+            return true;
+        var error = Marshal.GetLastPInvokeError();
+        return error == Libc.ErrorExists ? false : throw StorageErrors.OfNumber(error, "link", name);
+    }
+
     /// <summary>
     /// Makes the name of a new or renamed file durable. Does nothing where the directory cannot be synced: on other systems, on some
     /// network file systems, and without the permission to read it.

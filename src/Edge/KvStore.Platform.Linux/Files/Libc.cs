@@ -23,6 +23,7 @@ internal static class Libc
     public const int ErrorInterrupted = 4;
     public const int ErrorTryAgain = 11;
     public const int ErrorAccess = 13;
+    public const int ErrorExists = 17;
     public const int ErrorFileTooLarge = 27;
     public const int ErrorNoSpace = 28;
     public const int ErrorNotSupported = 95;
@@ -69,6 +70,9 @@ internal static class Libc
 
     [DllImport("libc", EntryPoint = "open", SetLastError = true)]
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, int mode);
+
+    [DllImport("libc", EntryPoint = "link", SetLastError = true)]
+    public static extern int Link([MarshalAs(UnmanagedType.LPUTF8Str)] string path, [MarshalAs(UnmanagedType.LPUTF8Str)] string newPath);
 
     [DllImport("libc", EntryPoint = "write", SetLastError = true)]
     public static extern nint Write(int descriptor, in byte bytes, nint length);

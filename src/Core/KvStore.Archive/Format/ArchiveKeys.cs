@@ -1,0 +1,56 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+
+namespace KvStore.Archive;
+
+/// <summary>The keys of a key file. The first encrypts new objects, and all decrypt. Immutable. No message contains a key.</summary>
+public sealed class ArchiveKeys
+{
+    private const int KeyBytes = 32;
+
+    private readonly List<(ulong Id, byte[] Key)> _keys;
+
+    private ArchiveKeys(List<(ulong, byte[])> keys) => _keys = keys;
+
+    /// <summary>For an archive without encryption.</summary>
+    public static ArchiveKeys None { get; } = new([]);
+
+    public bool IsEmpty => _keys.Count == 0;
+
+    /// <summary>The ID of the key that encrypts; zero if there is none.</summary>
+    public ulong CurrentId => IsEmpty ? 0 : _keys[0].Id;
+
+    /// <summary>One key on each line: 32 bytes, in hexadecimal or base64. Empty lines and lines that begin with # are skipped.</summary>
+    /// <exception cref="FormatException">A line is not a key, or there is no key.</exception>
+    public static ArchiveKeys Parse(string text)
+    {
+        var keys = new List<(ulong, byte[])>();
+        var lines = text.Split('\n', StringSplitOptions.TrimEntries);
+        for (var i = 0; i < lines.Length; i++)
+        {
+            if (lines[i] is "" or ['#', ..])
+                continue;
+            var key = new byte[KeyBytes];
+            var isKey = (Convert.FromHexString(lines[i], key, out _, out var length) == OperationStatus.Done && length == KeyBytes)
+                || (Convert.TryFromBase64String(lines[i], key, out length) && length == KeyBytes);
+            if (!isKey)
+                throw new FormatException($"line {i + 1} is not a key of 32 bytes; make one with `openssl rand -hex 32`");
+            keys.Add((BinaryPrimitives.ReadUInt64BigEndian(HMACSHA256.HashData(key, "kvstore archive key id"u8)) | 1, key));
+        }
+
+        return keys.Count > 0 ? new ArchiveKeys(keys) : throw new FormatException("it has no key; make one with `openssl rand -hex 32`");
+    }
+
+    /// <exception cref="ArchiveException">No key has this ID. The name is that of the object which needs it.</exception>
+    internal byte[] Find(string name, ulong id) => _keys.Find(known => known.Id == id).Key ?? throw new ArchiveException(IsEmpty
+        ? $"{name} is encrypted, and no key file was given"
+        : $"{name} is encrypted with key {id:x16}, which is not in the key file");
+
+    internal byte[] Derive(string name, ulong id, ReadOnlySpan<byte> salt)
+    {
+        var derived = new byte[KeyBytes];
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, Find(name, id), derived, salt, "kvstore archive frame"u8);
+        return derived;
+    }
+}

@@ -1,0 +1,95 @@
+using System.Globalization;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// The names of objects. Numbers have a fixed width, so that a listing is in their order. A name counts only if it is exactly what would
+/// be written for its numbers, so other files in the same place are never read or deleted.
+/// </summary>
+public static class ArchiveNames
+{
+    internal const string Segments = "changes";
+    internal const string Merged = "merged";
+    internal const string Bases = "bases";
+    internal const string Parts = "parts";
+
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss.ffffff'Z'";
+
+    /// <summary>The folder of a history, which is also its ID as people see it.</summary>
+    public static string Folder(ulong history) => $"{history:x16}";
+
+    /// <summary>The histories that have a folder in the store.</summary>
+    public static List<ulong> Histories(IArchiveStore store)
+    {
+        var histories = new List<ulong>();
+        foreach (var folder in store.ListFolders())
+        {
+            if (Hex(folder) is > 0 and var history && Folder(history) == folder)
+                histories.Add(history);
+        }
+
+        histories.Sort();
+        return histories;
+    }
+
+    internal static string Folder(ulong history, string kind) => $"{Folder(history)}/{kind}";
+
+    internal static string OfHistory(ulong history) => $"{Folder(history)}/history";
+
+    internal static string OfSegment(ulong history, long number) => $"{Folder(history, Segments)}/{number:d16}";
+
+    internal static string OfMerged(ulong history, long first, long last, DateTime end) =>
+        $"{Folder(history, Merged)}/{first:d16}-{last:d16}-{Text(end)}";
+
+    internal static string OfBase(ulong history, long resume, long span, ArchivePosition at, ulong id) =>
+        $"{Folder(history, Bases)}/{resume:d16}-{span:d16}-{at.Index.Value:d20}-{at.Revision.Value:d20}-{Text(at.Time)}-{id:x16}";
+
+    internal static string OfPart(ulong history, ulong baseId, long number) => $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
+
+    internal static ListedChanges? ReadChanges(ulong history, ListedObject listed) => Fields(listed) switch
+    {
+        [var only] when Number(only) is > 0 and var number && OfSegment(history, number) == listed.Name =>
+            new ListedChanges(listed.Name, listed.Bytes, number, number, End: null),
+        [var from, var to, var end] when (Number(from), Number(to)) is ( > 0 and var first, var last) && first <= last
+            && OfMerged(history, first, last, Time(end)) == listed.Name => new ListedChanges(listed.Name, listed.Bytes, first, last, Time(end)),
+        _ => null,
+    };
+
+    internal static ListedBase? ReadBase(ulong history, ListedObject listed)
+    {
+        if (Fields(listed) is not [var resume, var span, var index, var revision, var time, var id])
+            return null;
+        var at = new ArchivePosition(new LogIndex((ulong)Number(index)), new Revision(Number(revision)), Time(time));
+        var found = new ListedBase(listed.Name, Number(resume), Number(span), at, Hex(id));
+        return found.Resume > 0 && OfBase(history, found.Resume, found.Span, at, found.Id) == listed.Name ? found : null;
+    }
+
+    /// <summary>The ID of the base that a part belongs to.</summary>
+    internal static ulong? ReadPart(ulong history, ListedObject listed) =>
+        Fields(listed) is [var id, var number] && OfPart(history, Hex(id), Number(number)) == listed.Name ? Hex(id) : null;
+
+    private static string[] Fields(ListedObject listed) => listed.Name[(listed.Name.LastIndexOf('/') + 1)..].Split('-');
+
+    private static string Text(DateTime time) => time.ToString(TimeFormat, CultureInfo.InvariantCulture);
+
+    private static long Number(string text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : 0;
+
+    private static ulong Hex(string text) =>
+        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : 0;
+
+    private static DateTime Time(string text) =>
+        DateTime.TryParseExact(text, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal | DateTimeStyles.AssumeUniversal, out var time)
+            ? time
+            : default;
+}
+
+/// <summary>A segment, or a merged object with the segments from <paramref name="First"/> to <paramref name="Last"/>. Only that has a time.</summary>
+internal sealed record ListedChanges(string Name, long Bytes, long First, long Last, DateTime? End)
+{
+    public bool IsMerged => End is not null;
+}
+
+/// <summary>A complete base. A restore goes on with the segment <paramref name="Resume"/>.</summary>
+internal sealed record ListedBase(string Name, long Resume, long Span, ArchivePosition At, ulong Id);

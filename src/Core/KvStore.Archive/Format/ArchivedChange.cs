@@ -1,0 +1,130 @@
+using System.Text;
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// What one entry of the log has changed. It is made from the rows that the entry wrote, never from its request, so it has no token and
+/// needs no decision to be restored. Its bytes are valid until the reader goes on to the next object.
+/// </summary>
+public sealed class ArchivedChange
+{
+    /// <summary>In the body of a segment.</summary>
+    private const int ChangeField = 1;
+
+    private const int IndexField = 1;
+    private const int TimeField = 2;
+    private const int RevisionField = 3;
+    private const int UserField = 4;
+    private const int PairField = 5;
+    private const int RecordField = 6;
+    private const int CompactedField = 7;
+
+    private readonly List<ArchivedVersion> _versions = [];
+    private readonly List<ArchivedRecord> _records = [];
+
+    /// <summary>The state after the change.</summary>
+    public ArchivePosition At { get; private set; }
+
+    /// <summary>Empty without authentication, and for what the cluster did by itself, such as the end of a lease.</summary>
+    public string User { get; private set; } = "";
+
+    public IReadOnlyList<ArchivedVersion> Versions => _versions;
+
+    public IReadOnlyList<ArchivedRecord> Records => _records;
+
+    /// <summary>Zero unless the change is a compaction.</summary>
+    public Revision Compacted { get; private set; }
+
+    /// <summary>Appends the fields for an entry's rows, and nothing if it changed nothing. False if they would exceed the limit.</summary>
+    internal static bool TryWriteResults(ByteWriter results, StoreBatch.Reader rows, int bytesMax)
+    {
+        while (rows.MoveNext())
+        {
+            if ((long)results.WrittenCount + rows.Value.Length > bytesMax)
+                return false;
+            if (StoredRevisions.IsPair(rows.Key))
+                results.WriteMessageField(PairField, rows.Value);
+            else if (ArchivedRecord.TableOf(rows.Key) is { } table)
+                ArchivedRecord.Write(results, RecordField, table, rows.Key, rows.Value, isDeleted: rows.Operation == StoreBatch.Operation.Delete);
+            else if (StoredRevisions.CompactionOf(rows.Key, rows.Value) is { } compacted)
+                results.WriteInt64Field(CompactedField, compacted.Value);
+        }
+
+        return true;
+    }
+
+    /// <summary>Appends the name in an encoded <see cref="Caller"/> to the results.</summary>
+    internal static void WriteUser(ByteWriter results, ReadOnlySpan<byte> caller)
+    {
+        while (!caller.IsEmpty && Wire.TryReadField(ref caller, out var field, out _, out _, out var name))
+        {
+            if (field == Protocol.Commands.Caller.UserFieldNumber)
+                results.WriteBytesField(UserField, name);
+        }
+    }
+
+    /// <summary>Begins a change in the body of a segment. Returns the place for its results.</summary>
+    internal static Span<byte> Begin(ByteWriter body, ArchivePosition at, int resultBytes)
+    {
+        ReadOnlySpan<ulong> numbers = [at.Index.Value, (ulong)ArchiveTimes.ToMicros(at.Time), (ulong)at.Revision.Value];
+        var length = resultBytes;
+        foreach (var number in numbers)
+            length += 1 + Wire.VarintSize(number);
+        body.WriteTag(ChangeField, Wire.WireType.LengthDelimited);
+        body.WriteVarint((ulong)length);
+        for (var i = 0; i < numbers.Length; i++)
+        {
+            body.WriteTag(IndexField + i, Wire.WireType.Varint);
+            body.WriteVarint(numbers[i]);
+        }
+
+        return body.Take(resultBytes);
+    }
+
+    /// <summary>The changes of a segment, checked against its header.</summary>
+    internal static IEnumerable<ArchivedChange> ReadAll(ArchiveFrame segment, ReadOnlyMemory<byte> body)
+    {
+        var fields = new BodyReader(segment.Source, body);
+        var last = segment.Header.After;
+        while (fields.MoveNext())
+        {
+            var change = fields.Field == ChangeField ? Read(fields.Nested) : throw fields.Unknown();
+            if (change.At.Index <= last || change.At.Index > segment.Header.End.Index)
+                throw fields.Invalid("its changes are out of order");
+            last = change.At.Index;
+            yield return change;
+        }
+
+        if (last != segment.Header.End.Index)
+            throw fields.Invalid("its last change is missing");
+    }
+
+    private static ArchivedChange Read(BodyReader fields)
+    {
+        var change = new ArchivedChange();
+        while (fields.MoveNext())
+        {
+            switch (fields.Field)
+            {
+                case IndexField: change.At = change.At with { Index = new LogIndex((ulong)fields.Number) }; break;
+                case TimeField: change.At = change.At with { Time = ArchiveTimes.FromMicros(fields.Number) }; break;
+                case RevisionField: change.At = change.At with { Revision = new Revision(fields.Number) }; break;
+                case UserField: change.User = Encoding.UTF8.GetString(fields.Bytes.Span); break;
+                case PairField: change._versions.Add(new ArchivedVersion(default, fields.Bytes)); break;
+                case RecordField: change._records.Add(ArchivedRecord.Read(fields.Nested)); break;
+                case CompactedField: change.Compacted = new Revision(fields.Number); break;
+                default: throw fields.Unknown();
+            }
+        }
+
+        for (var i = 0; i < change._versions.Count; i++)
+            change._versions[i] = (change._versions[i] with { Revision = new ItemRevision(change.At.Revision, i) }).Checked(fields);
+        if (change.Compacted < Revision.Zero || change.Compacted > change.At.Revision)
+            throw fields.Invalid("a compaction has an invalid revision");
+        return change;
+    }
+}

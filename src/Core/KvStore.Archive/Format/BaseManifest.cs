@@ -1,0 +1,49 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>The body of a base. It is written after its parts, so a base that has one is complete.</summary>
+/// <param name="Parts">The hash of each part, in order.</param>
+/// <param name="Compacted">The revision of the last compaction.</param>
+/// <param name="Swept">The last compaction whose old versions are not in the parts any more.</param>
+internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, Revision Swept)
+{
+    /// <summary>The fields in the body of a part.</summary>
+    public const int VersionField = 1;
+    public const int RecordField = 2;
+
+    private const int PartField = 1;
+    private const int CompactedField = 2;
+    private const int SweptField = 3;
+
+    public void Write(ByteWriter body)
+    {
+        Span<byte> hash = stackalloc byte[FrameHash.Bytes];
+        foreach (var part in Parts)
+        {
+            part.Write(hash);
+            body.WriteMessageField(PartField, hash);
+        }
+
+        body.WriteInt64Field(CompactedField, Compacted.Value);
+        body.WriteInt64Field(SweptField, Swept.Value);
+    }
+
+    public static BaseManifest Read(BodyReader fields, Revision current)
+    {
+        var manifest = new BaseManifest([], Revision.Zero, Revision.Zero);
+        while (fields.MoveNext())
+        {
+            switch (fields.Field)
+            {
+                case PartField when fields.Bytes.Length == FrameHash.Bytes: manifest.Parts.Add(FrameHash.Read(fields.Bytes.Span)); break;
+                case CompactedField: manifest = manifest with { Compacted = new Revision(fields.Number) }; break;
+                case SweptField: manifest = manifest with { Swept = new Revision(fields.Number) }; break;
+                default: throw fields.Unknown();
+            }
+        }
+
+        var isOrdered = Revision.Zero <= manifest.Swept && manifest.Swept <= manifest.Compacted && manifest.Compacted <= current;
+        return isOrdered ? manifest : throw fields.Invalid("a compaction has an invalid revision");
+    }
+}

@@ -1,0 +1,96 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using KvStore.Primitives;
+using ZstdSharp;
+
+namespace KvStore.Archive;
+
+/// <summary>Compresses and encrypts the bodies of frames, and the reverse. A result is valid until the next call. One thread.</summary>
+/// <remarks>Each frame has a key of its own, derived from a random salt. So the nonce can be constant, however many frames a key seals.</remarks>
+internal sealed class FrameCodec(int keptBytesMax) : IDisposable
+{
+    /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
+    private const int CompressionLevel = 1;
+
+    private const int TagBytes = 16;
+
+    private readonly ByteWriter _result = new();
+    private readonly ByteWriter _decrypted = new();
+    private Compressor? _compressor;
+    private Decompressor? _decompressor;
+
+    private static ReadOnlySpan<byte> Nonce => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+
+    /// <param name="name">The name that the object will have.</param>
+    /// <param name="header">Without the ID of the key.</param>
+    /// <param name="plain">The body.</param>
+    /// <param name="keys">The first one encrypts, if there is one.</param>
+    /// <param name="random">Numbers that nobody can predict, for the salt.</param>
+    public ArchiveFrame Seal(string name, FrameHeader header, ReadOnlySpan<byte> plain, ArchiveKeys keys, Func<ulong> random)
+    {
+        header = header with { KeyId = keys.CurrentId };
+        _result.Clear(keptBytesMax);
+        var bytes = _result.GetSpan(ArchiveFrame.HeaderBytes + Compressor.GetCompressBound(plain.Length) + TagBytes + FrameHash.Bytes);
+        var packed = bytes.Slice(ArchiveFrame.HeaderBytes, (_compressor ??= new(CompressionLevel)).Wrap(plain, bytes[ArchiveFrame.HeaderBytes..]));
+        var end = ArchiveFrame.HeaderBytes + packed.Length + (keys.IsEmpty ? 0 : TagBytes);
+        ArchiveFrame.WriteHeader(bytes, header, plain.Length, end - ArchiveFrame.HeaderBytes);
+        if (!keys.IsEmpty)
+        {
+            var salt = bytes.Slice(ArchiveFrame.SaltAt, ArchiveFrame.SaltBytes);
+            for (var at = 0; at < salt.Length; at += sizeof(ulong))
+                BinaryPrimitives.WriteUInt64BigEndian(salt[at..], random());
+            using var cipher = new AesGcm(keys.Derive(name, header.KeyId, salt), TagBytes);
+            cipher.Encrypt(Nonce, packed, packed, bytes[(end - TagBytes)..end], bytes[..ArchiveFrame.HeaderBytes]);
+        }
+
+        SHA256.HashData(bytes[..end], bytes[end..]);
+        _result.Advance(end + FrameHash.Bytes);
+        return new ArchiveFrame(name, header, _result.WrittenMemory);
+    }
+
+    /// <exception cref="ArchiveException">The key is missing, or the body is not what the header says.</exception>
+    public ReadOnlyMemory<byte> Open(ArchiveFrame frame, ArchiveKeys keys)
+    {
+        // Otherwise anybody who can write to the store could add changes to an encrypted archive.
+        if (frame.Header.KeyId == 0 && !keys.IsEmpty)
+            throw new ArchiveException($"{frame.Source} is not encrypted; for moments before the archive got a key, leave out the key file");
+        var packed = frame.Header.KeyId == 0 ? frame.Body : Decrypt(frame, keys);
+        try
+        {
+            if (frame.PlainBytes > Array.MaxLength || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes)
+                throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
+            _result.Clear(keptBytesMax);
+            var plain = _result.Take((int)frame.PlainBytes);
+            _result.TruncateTo((_decompressor ??= new()).Unwrap(packed, plain));
+            return _result.WrittenMemory;
+        }
+        catch (ZstdException)
+        {
+            throw ArchiveException.Damaged(frame.Source, "its body cannot be decompressed");
+        }
+    }
+
+    public void Dispose()
+    {
+        _compressor?.Dispose();
+        _decompressor?.Dispose();
+    }
+
+    private ReadOnlySpan<byte> Decrypt(ArchiveFrame frame, ArchiveKeys keys)
+    {
+        var header = frame.Bytes.Span[..ArchiveFrame.HeaderBytes];
+        using var cipher = new AesGcm(keys.Derive(frame.Source, frame.Header.KeyId, header.Slice(ArchiveFrame.SaltAt, ArchiveFrame.SaltBytes)), TagBytes);
+        if (frame.Body.Length < TagBytes)
+            throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
+        _decrypted.Clear(keptBytesMax);
+        try
+        {
+            cipher.Decrypt(Nonce, frame.Body[..^TagBytes], frame.Body[^TagBytes..], _decrypted.Take(frame.Body.Length - TagBytes), header);
+            return _decrypted.WrittenSpan;
+        }
+        catch (AuthenticationTagMismatchException)
+        {
+            throw ArchiveException.Damaged(frame.Source, "it was changed after it was encrypted");
+        }
+    }
+}

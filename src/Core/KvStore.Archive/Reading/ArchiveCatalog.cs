@@ -1,0 +1,109 @@
+using KvStore.Platform;
+
+namespace KvStore.Archive;
+
+/// <summary>The objects of one history, as their names describe them.</summary>
+internal sealed class ArchiveCatalog
+{
+    private ArchiveCatalog(ulong history) => History = history;
+
+    public ulong History { get; }
+
+    /// <summary>Oldest first.</summary>
+    public List<ListedBase> Bases { get; } = [];
+
+    /// <summary>By the ID of their base.</summary>
+    public SortedDictionary<ulong, List<ListedObject>> Parts { get; } = [];
+
+    /// <summary>The objects that a reader takes segments from. Both their first and their last numbers rise.</summary>
+    public List<ListedChanges> Changes { get; } = [];
+
+    /// <summary>The objects whose segments are all in another one.</summary>
+    public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
+
+    /// <summary>Objects in the history's folders whose names mean nothing.</summary>
+    public List<string> Strangers { get; } = [];
+
+    /// <summary>The highest number of a segment that is known to have existed.</summary>
+    public long LastNumber => Math.Max(Changes is [.., var last] ? last.Last : 0, Bases is [.., var newest] ? newest.Resume - 1 : 0);
+
+    public long Bytes { get; private set; }
+
+    /// <summary>Each folder is listed before the ones that its objects depend on or move to, so a writer cannot make anything look missing.</summary>
+    public static ArchiveCatalog Read(IArchiveStore store, ulong history)
+    {
+        var catalog = new ArchiveCatalog(history);
+        var changes = new List<ListedChanges>();
+        foreach (var folder in (ReadOnlySpan<string>)[ArchiveNames.Bases, ArchiveNames.Parts, ArchiveNames.Segments, ArchiveNames.Merged])
+        {
+            foreach (var listed in store.List(ArchiveNames.Folder(history, folder), after: ""))
+                catalog.Add(listed, changes);
+        }
+
+        changes.Sort(static (left, right) => (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged)));
+        foreach (var listed in changes)
+        {
+            if (catalog.Changes is [.., var wider] && listed.Last <= wider.Last)
+                catalog.Covered.Add((listed, wider));
+            else
+                catalog.Changes.Add(listed);
+        }
+
+        return catalog;
+    }
+
+    /// <summary>The place in <see cref="Changes"/> of the first object that has this segment or a later one.</summary>
+    public int PlaceOf(long number)
+    {
+        var (low, high) = (0, Changes.Count);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = Changes[middle].Last < number ? (middle + 1, high) : (low, middle);
+        }
+
+        return low;
+    }
+
+    public long BytesOf(ListedBase listed)
+    {
+        var bytes = 0L;
+        foreach (var part in Parts.GetValueOrDefault(listed.Id, []))
+            bytes += part.Bytes;
+        return bytes;
+    }
+
+    /// <summary>The first object that a restore from this base to the end needs, and that is not listed.</summary>
+    public string? FindMissing(ListedBase listed, BaseManifest manifest)
+    {
+        var parts = Parts.GetValueOrDefault(listed.Id, []);
+        for (var i = 0; i < manifest.Parts.Count; i++)
+        {
+            if (ArchiveNames.OfPart(History, listed.Id, i) is var name && (i >= parts.Count || parts[i].Name != name))
+                return name;
+        }
+
+        var next = listed.Resume;
+        foreach (var changes in Changes[PlaceOf(next)..])
+        {
+            if (changes.First > next)
+                return ArchiveNames.OfSegment(History, next);
+            next = changes.Last + 1;
+        }
+
+        return null;
+    }
+
+    private void Add(ListedObject listed, List<ListedChanges> changes)
+    {
+        Bytes += listed.Bytes;
+        if (ArchiveNames.ReadChanges(History, listed) is { } segments)
+            changes.Add(segments);
+        else if (ArchiveNames.ReadBase(History, listed) is { } found)
+            Bases.Add(found);
+        else if (ArchiveNames.ReadPart(History, listed) is not { } id)
+            Strangers.Add(listed.Name);
+        else if (!Parts.TryAdd(id, [listed]))
+            Parts[id].Add(listed);
+    }
+}

@@ -1,0 +1,180 @@
+using System.Threading;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// Reads the objects of one history, and checks each against its hash, its name and its neighbours. A cluster may write meanwhile. Every
+/// fault is an <see cref="ArchiveException"/> that names the object. One thread.
+/// </summary>
+public sealed class ArchiveReader : IDisposable
+{
+    /// <summary>How far ahead objects are announced to the store. Enough to hide the round trips to a store in another region.</summary>
+    private const int ExpectedObjects = 8;
+
+    private const int KeptBytesMax = 16 << 20;
+
+    private readonly IArchiveStore _store;
+    private readonly ArchiveKeys _keys;
+    private readonly FrameCodec _codec = new(KeptBytesMax);
+    private long _bytesRead;
+
+    /// <summary>Lists the history's objects.</summary>
+    public ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys)
+    {
+        (_store, _keys) = (store, keys);
+        Catalog = ArchiveCatalog.Read(store, history);
+    }
+
+    public ulong History => Catalog.History;
+
+    /// <summary>Any thread.</summary>
+    public long BytesRead => Volatile.Read(ref _bytesRead);
+
+    /// <summary>The size of all objects of the history.</summary>
+    public long StoredBytes => Catalog.Bytes;
+
+    internal ArchiveCatalog Catalog { get; private set; }
+
+    public ArchiveLineage ReadLineage()
+    {
+        var frame = ReadOne(ArchiveNames.OfHistory(History), FrameKind.History, 0);
+        return ArchiveLineage.Read(History, new BodyReader(frame.Source, _codec.Open(frame, ArchiveKeys.None)));
+    }
+
+    /// <summary>The changes with a time in [from, to], also those that no base comes before. Each gap between them is reported.</summary>
+    public IEnumerable<ArchivedChange> ReadChanges(DateTime from, DateTime to, Action<ArchivePosition, ArchivePosition> onGap)
+    {
+        var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
+        // Objects before the oldest base may be what an interrupted deletion has left.
+        for (var at = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0; at > 0 && at < Catalog.Changes.Count; at--)
+        {
+            if (Catalog.Changes[at].First > Catalog.Changes[at - 1].Last + 1)
+                first = Math.Max(first, Catalog.Changes[at].First);
+        }
+
+        first = Math.Max(first, Catalog.Changes.FindLast(listed => listed.End < from)?.Last ?? 0);
+        FrameHeader? before = null;
+        foreach (var segment in ReadChain(first, Catalog.LastNumber))
+        {
+            var header = segment.Header;
+            if (header.BeginsSpan && before is not null && before.End.Index != header.After && header.Time >= from)
+                onGap(before.Position, header.Position);
+            before = header;
+            foreach (var change in header.Time < from ? [] : ReadChanges(segment))
+            {
+                if (change.At.Time > to)
+                    yield break;
+                if (change.At.Time >= from)
+                    yield return change;
+            }
+        }
+    }
+
+    public void Dispose() => _codec.Dispose();
+
+    internal void Refresh() => Catalog = ArchiveCatalog.Read(_store, History);
+
+    internal (FrameHeader Header, BaseManifest Manifest) ReadManifest(ListedBase listed)
+    {
+        var frame = ReadOne(listed.Name, FrameKind.Base, listed.Resume);
+        if (frame.Header.Position != listed.At || frame.Header.Span != listed.Span)
+            throw ArchiveException.Foreign(listed.Name, "it was written under another name");
+        return (frame.Header, BaseManifest.Read(new BodyReader(listed.Name, _codec.Open(frame, _keys)), listed.At.Revision));
+    }
+
+    /// <summary>Each part is valid until the next.</summary>
+    internal IEnumerable<BasePart> ReadBase(ListedBase listed)
+    {
+        var hashes = ReadManifest(listed).Manifest.Parts;
+        var last = new ItemRevision(Revision.Zero, 0);
+        for (var number = 0; number < hashes.Count; number++)
+        {
+            for (var ahead = number; ahead < Math.Min(hashes.Count, number + ExpectedObjects); ahead++)
+                _store.Expect(ArchiveNames.OfPart(History, listed.Id, ahead));
+            var frame = ReadOne(ArchiveNames.OfPart(History, listed.Id, number), FrameKind.Part, number);
+            if (frame.Hash != hashes[number])
+                throw ArchiveException.Foreign(frame.Source, $"it is not the part that {listed.Name} names");
+            yield return BasePart.Read(new BodyReader(frame.Source, _codec.Open(frame, _keys)), ref last, listed.At.Revision);
+        }
+    }
+
+    /// <summary>The segments with these numbers, each of which follows the one before it.</summary>
+    internal IEnumerable<ArchiveFrame> ReadChain(long first, long last)
+    {
+        ArchiveFrame? before = null;
+        for (var next = first; next <= last;)
+        {
+            foreach (var segment in ReadObjectWith(next, last))
+            {
+                if (segment.Header.Number < next || next > last)
+                    continue;
+                if (before is not null && !segment.Follows(before))
+                    throw new ArchiveException($"{segment.Source} does not follow {before.Source}: one of them does not belong here");
+                (before, next) = (segment, next + 1);
+                yield return segment;
+            }
+        }
+    }
+
+    internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) => ArchivedChange.ReadAll(segment, _codec.Open(segment, _keys));
+
+    internal List<ArchiveFrame> ReadSegments(ListedChanges listed) => TryReadSegments(listed) ?? throw ArchiveException.Missing(listed.Name);
+
+    /// <summary>Null if the object is gone.</summary>
+    internal List<ArchiveFrame>? TryReadSegments(ListedChanges listed)
+    {
+        if (Fetch(listed.Name) is not { } content)
+            return null;
+        var segments = ArchiveFrame.Split(listed.Name, content, FrameKind.Segment, History, listed.First, listed.Last);
+        for (var i = 1; i < segments.Count; i++)
+        {
+            if (!segments[i].Follows(segments[i - 1]))
+                throw ArchiveException.Damaged(listed.Name, "its segments do not follow each other");
+        }
+
+        return listed.End is null || listed.End == segments[^1].Header.Time
+            ? segments
+            : throw ArchiveException.Foreign(listed.Name, "it was written under another name");
+    }
+
+    /// <summary>A segment may have been merged and deleted since the listing.</summary>
+    private List<ArchiveFrame> ReadObjectWith(long number, long lastWanted)
+    {
+        for (var isFresh = false; ; isFresh = true)
+        {
+            var at = Catalog.PlaceOf(number);
+            if (at < Catalog.Changes.Count && Catalog.Changes[at].First <= number)
+            {
+                foreach (var ahead in Catalog.Changes[at..Math.Min(Catalog.Changes.Count, at + ExpectedObjects)])
+                {
+                    if (ahead.First <= lastWanted)
+                        _store.Expect(ahead.Name);
+                }
+
+                if (TryReadSegments(Catalog.Changes[at]) is { } segments)
+                    return segments;
+            }
+
+            if (isFresh)
+                throw Missing(number, at < Catalog.Changes.Count ? Catalog.Changes[at].First - 1 : number);
+            Refresh();
+        }
+    }
+
+    /// <summary>The name of a merged object has a time, which only that object knew.</summary>
+    private ArchiveException Missing(long first, long last) => ArchiveException.Missing(last <= first
+        ? ArchiveNames.OfSegment(History, first)
+        : $"{ArchiveNames.OfSegment(History, first)} up to {last:d16}, or the object in {ArchiveNames.Merged}/ with these numbers,");
+
+    private ArchiveFrame ReadOne(string name, FrameKind kind, long number) =>
+        ArchiveFrame.Split(name, Fetch(name) ?? throw ArchiveException.Missing(name), kind, History, number, number)[0];
+
+    private byte[]? Fetch(string name)
+    {
+        var content = _store.Read(name);
+        Interlocked.Add(ref _bytesRead, content?.Length ?? 0);
+        return content;
+    }
+}

@@ -1,0 +1,118 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>The way to one moment: the newest base that is not after it, and the changes from there. One thread.</summary>
+public sealed class ArchiveReplay
+{
+    private readonly ArchiveReader _reader;
+    private readonly ArchiveMoment _moment;
+    private readonly ListedBase _base;
+    private readonly ArchiveSpan _span;
+    private readonly FrameHash _previous;
+
+    internal ArchiveReplay(ArchiveReader reader, ArchiveMoment moment, ListedBase start, ArchiveSpan span)
+    {
+        (_reader, _moment, _base, _span) = (reader, moment, start, span);
+        (var header, Manifest) = reader.ReadManifest(start);
+        (_previous, Reached, Compacted) = (header.Previous, start.At, Manifest.Compacted);
+        ExpectedBytes = reader.BytesRead + reader.Catalog.BytesOf(start);
+        foreach (var listed in reader.Catalog.Changes)
+        {
+            if (listed.Last < start.Resume || listed.First > span.LastNumber)
+                continue;
+            ExpectedBytes += listed.Bytes;
+            if (moment is ArchiveMoment.AtTime at && listed.End > at.Time)
+                break;
+        }
+    }
+
+    /// <summary>True if a time was asked for that is after the last archived change.</summary>
+    public bool IsAfterEnd => _moment is ArchiveMoment.AtTime && _moment.CompareTo(_span.End) > 0;
+
+    /// <summary>The last moment before the next gap, or of the archive.</summary>
+    public ArchivePosition SpanEnd => _span.End;
+
+    /// <summary>About what <see cref="ArchiveReader.BytesRead"/> will be at the end, or more.</summary>
+    public long ExpectedBytes { get; }
+
+    /// <summary>The state after all that was replayed.</summary>
+    public ArchivePosition Reached { get; private set; }
+
+    internal Revision Compacted { get; private set; }
+
+    internal BaseManifest Manifest { get; }
+
+    internal ulong History => _reader.History;
+
+    /// <exception cref="ArchiveException">The archive does not have the moment. The message says which ones it has.</exception>
+    public static ArchiveReplay To(ArchiveReader reader, ArchiveMoment moment)
+    {
+        var spans = ArchiveSpans.Of(reader);
+        if (spans.Count == 0)
+            throw new ArchiveException($"a base is missing: {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)} has none, so nothing can be restored");
+        var ranges = $"the archive has the moments {string.Join(", and ", spans)}";
+        var span = spans.FindLast(candidate => moment.CompareTo(candidate.Start) >= 0)
+            ?? throw new ArchiveException($"{moment} is before the archive begins; {ranges}");
+        if (moment.CompareTo(span.End) > 0 && !span.IsLast)
+        {
+            // If the span ends at a damaged object, this names it.
+            foreach (var next in reader.ReadChain(span.LastNumber + 1, span.LastNumber + 1))
+            {
+                if (!next.Header.BeginsSpan)
+                    throw ArchiveException.Foreign(next.Source, "it is of another span than the segment before it");
+            }
+
+            throw new ArchiveException(span == spans[^1]
+                ? $"{moment} is after a gap, and a base for it is missing in {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)}; {ranges}"
+                : $"{moment} is in a gap; {ranges}");
+        }
+
+        if (moment is ArchiveMoment.AtRevision or ArchiveMoment.AtIndex && moment.CompareTo(span.End) > 0)
+            throw new ArchiveException($"{moment} is after the archive's end; {ranges}");
+        return new ArchiveReplay(reader, moment, span.Bases.FindLast(listed => moment.CompareTo(listed.At) >= 0)!, span);
+    }
+
+    /// <summary>Passes on every version and record up to the moment, oldest first. Their bytes are valid only during the call.</summary>
+    public void Run(Action<ArchivedVersion> onVersion, Action<ArchivedRecord> onRecord)
+    {
+        foreach (var part in _reader.ReadBase(_base))
+        {
+            part.Versions.ForEach(onVersion);
+            part.Records.ForEach(onRecord);
+        }
+
+        foreach (var change in Changes())
+        {
+            foreach (var version in change.Versions)
+                onVersion(version);
+            foreach (var record in change.Records)
+                onRecord(record);
+        }
+    }
+
+    /// <summary>The changes after the base, up to the moment.</summary>
+    internal IEnumerable<ArchivedChange> Changes()
+    {
+        using var segments = _reader.ReadChain(_base.Resume, _span.LastNumber).GetEnumerator();
+        // An exact position needs no later object, which may be damaged.
+        while (!(_moment is ArchiveMoment.AtIndex && _moment.CompareTo(Reached) == 0) && segments.MoveNext())
+        {
+            var segment = segments.Current;
+            if (segment.Header.Span != _base.Span || (segment.Header.Number == _base.Resume && segment.Header.Previous != _previous))
+                throw new ArchiveException($"{segment.Source} does not follow {_base.Name}: one of them does not belong here");
+            foreach (var change in _reader.ReadChanges(segment))
+            {
+                if (change.At.Index <= _base.At.Index)
+                    continue;
+                if (_moment.CompareTo(change.At) < 0)
+                    yield break;
+                if (change.At.Revision != (change.Versions.Count > 0 ? Reached.Revision.Next : Reached.Revision))
+                    throw ArchiveException.Damaged(segment.Source, $"revision {change.At.Revision} does not follow revision {Reached.Revision}");
+                Reached = change.At;
+                Compacted = change.Compacted > Compacted ? change.Compacted : Compacted;
+                yield return change;
+            }
+        }
+    }
+}

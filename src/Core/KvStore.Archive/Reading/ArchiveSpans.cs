@@ -1,0 +1,101 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Finds out which moments a history has. It needs no key, and a damaged object hides only the moments that depend on it.</summary>
+public static class ArchiveSpans
+{
+    /// <summary>The spans that have a base, oldest first.</summary>
+    public static List<ArchiveSpan> Of(ArchiveReader reader)
+    {
+        var spans = new List<ArchiveSpan>();
+        for (var bases = reader.Catalog.Bases; bases.Count > 0;)
+        {
+            var number = bases[0].Span;
+            spans.Add(Describe(reader, bases.FindAll(listed => listed.Span == number)));
+            bases = bases.FindAll(listed => listed.Span != number);
+        }
+
+        return spans;
+    }
+
+    /// <summary>The highest revision that the history is known to have reached, with or without a base.</summary>
+    public static Revision HighestRevision(ArchiveReader reader)
+    {
+        var highest = reader.Catalog.Bases is [.., var newest] ? newest.At.Revision : Revision.Zero;
+        var place = reader.Catalog.Changes.Count - 1;
+        return ReadBackwards(reader, reader.Catalog.Changes, ref place, 0) is [.., { Header.End.Revision: var last }] && last > highest ? last : highest;
+    }
+
+    private static ArchiveSpan Describe(ArchiveReader reader, List<ListedBase> bases)
+    {
+        var (catalog, newest) = (reader.Catalog, bases[^1]);
+        var (end, lastNumber) = (newest.At, newest.Resume - 1);
+        // A search by halves, which begins with the last object because most histories have no gap.
+        var (low, high) = (catalog.PlaceOf(newest.Resume), catalog.Changes.Count - 1);
+        for (var probe = high; low <= high; probe = (low + high + 1) / 2)
+        {
+            var place = probe;
+            var segments = ReadBackwards(reader, catalog.Changes, ref place, low);
+            if (segments is [var first, ..] && first.Header.Span > newest.Span)
+            {
+                high = place - 1;
+                continue;
+            }
+
+            low = probe + 1;
+            if (segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header is { } header && header.Number > lastNumber)
+                (end, lastNumber) = (header.Position, header.Number);
+        }
+
+        var start = newest.At;
+        foreach (var listed in bases)
+        {
+            start = listed.At.Index <= start.Index && listed.At.Time <= start.Time ? listed.At : start;
+            var time = ArchiveTimes.Later(end.Time, listed.At.Time);
+            end = (listed.At.Index > end.Index ? listed.At : end) with { Time = time };
+        }
+
+        return new ArchiveSpan(start, end, bases, lastNumber, isLast: lastNumber >= catalog.LastNumber);
+    }
+
+    /// <summary>The segments of the last readable object from <paramref name="place"/> down to <paramref name="low"/>.</summary>
+    private static List<ArchiveFrame> ReadBackwards(ArchiveReader reader, List<ListedChanges> changes, ref int place, int low)
+    {
+        for (; place >= low; place--)
+        {
+            try
+            {
+                return reader.ReadSegments(changes[place]);
+            }
+            catch (ArchiveException)
+            {
+                // It is reported when a moment needs it.
+            }
+        }
+
+        return [];
+    }
+}
+
+/// <summary>Moments without a gap between them.</summary>
+public sealed class ArchiveSpan
+{
+    internal ArchiveSpan(ArchivePosition start, ArchivePosition end, List<ListedBase> bases, long lastNumber, bool isLast) =>
+        (Start, End, Bases, LastNumber, IsLast) = (start, end, bases, lastNumber, isLast);
+
+    public ArchivePosition Start { get; }
+
+    public ArchivePosition End { get; }
+
+    public int BaseCount => Bases.Count;
+
+    /// <summary>False if the history has objects after it: after a gap, or damaged ones.</summary>
+    public bool IsLast { get; }
+
+    internal List<ListedBase> Bases { get; }
+
+    internal long LastNumber { get; }
+
+    public override string ToString() => $"from {Start} to {End}";
+}

@@ -1,0 +1,84 @@
+namespace KvStore.Archive;
+
+/// <summary>Reads all of a history back: every hash, every link between segments, and the way from each base to the next.</summary>
+public sealed class ArchiveVerification
+{
+    private readonly ArchiveReader _reader;
+    private readonly List<string> _faults = [];
+    private readonly List<(long First, long Last)> _replayed = [];
+
+    private ArchiveVerification(ArchiveReader reader) => _reader = reader;
+
+    /// <summary>Each names an object. Empty if every moment of the history can be restored.</summary>
+    public IReadOnlyList<string> Faults => _faults;
+
+    /// <summary>Objects that are not part of the archive, and do no harm.</summary>
+    public IReadOnlyList<string> Strangers => _reader.Catalog.Strangers;
+
+    public int Bases { get; private set; }
+
+    public long Changes { get; private set; }
+
+    public static ArchiveVerification Of(ArchiveReader reader)
+    {
+        var verification = new ArchiveVerification(reader);
+        var catalog = reader.Catalog;
+        verification.Try(() => reader.ReadLineage());
+        foreach (var span in ArchiveSpans.Of(reader))
+        {
+            for (var i = 0; i < span.Bases.Count; i++)
+                verification.Verify(span, span.Bases[i], i + 1 < span.Bases.Count ? span.Bases[i + 1] : null);
+        }
+
+        // What no replay has read: changes without a base, merged segments, and all that follows a fault.
+        var hasFaults = verification._faults.Count > 0;
+        foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification._replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last)))
+            verification.Try(() => verification.Decode(listed));
+        foreach (var (covered, _) in catalog.Covered)
+            verification.Try(() => reader.TryReadSegments(covered));
+        verification.Try(() => ArchiveReplay.To(reader, ArchiveMoment.Latest));
+        return verification;
+    }
+
+    private void Verify(ArchiveSpan span, ListedBase listed, ListedBase? next)
+    {
+        Bases++;
+        Try(() =>
+        {
+            foreach (var _ in _reader.ReadBase(listed))
+                continue;
+        });
+        Try(() =>
+        {
+            var end = next?.At ?? span.End;
+            var replay = new ArchiveReplay(_reader, next is null ? ArchiveMoment.Latest : new ArchiveMoment.AtIndex(end.Index), listed, span);
+            foreach (var _ in replay.Changes())
+                Changes++;
+            if (next is not null && next.At.Index >= listed.At.Index && replay.Reached.Revision != end.Revision)
+                throw ArchiveException.Foreign(next.Name, $"the changes before it lead to revision {replay.Reached.Revision}");
+            _replayed.Add((listed.Resume, next is null ? span.LastNumber : next.Resume - 1));
+        });
+    }
+
+    private void Decode(ListedChanges listed)
+    {
+        foreach (var segment in _reader.TryReadSegments(listed) ?? [])
+        {
+            foreach (var _ in _reader.ReadChanges(segment))
+                continue;
+        }
+    }
+
+    private void Try(Action check)
+    {
+        try
+        {
+            check();
+        }
+        catch (ArchiveException fault)
+        {
+            if (!_faults.Contains(fault.Message))
+                _faults.Add(fault.Message);
+        }
+    }
+}

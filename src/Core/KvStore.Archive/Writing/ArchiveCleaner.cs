@@ -1,0 +1,138 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Deletes the objects that no restore within the retention needs. The upkeep's thread only.</summary>
+/// <remarks>
+/// AR-6: an object is deleted only after what replaces it was read back. A segment is replaced by a merged object. Old bases and changes
+/// are replaced by the newest base from before the retention.
+/// </remarks>
+internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, SegmentMerger merger)
+{
+    private readonly ArchiveOptions _options = feed.Options;
+
+    /// <summary>The IDs of the bases that could not be read back. They are not read again at each run.</summary>
+    private readonly HashSet<ulong> _unreadable = [];
+
+    /// <summary>Since when each object has been seen to be useless. Each run keeps only those that still are.</summary>
+    private Dictionary<string, Instant> _useless = [];
+    private Dictionary<string, Instant> _uselessBefore = [];
+    private string? _verifiedBase;
+
+    public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
+
+    public IEnumerable<TimeSpan> Run(ArchiveReader reader)
+    {
+        (_uselessBefore, _useless) = (_useless, []);
+        foreach (var steps in new[] { DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader) })
+        {
+            foreach (var pause in steps)
+                yield return pause;
+        }
+    }
+
+    private bool IsDue(string name) =>
+        platform.Node.Now - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now)) >= _options.DeletionGrace;
+
+    private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
+    {
+        var (verified, isSound) = (default(ListedChanges), false);
+        foreach (var (covered, merged) in reader.Catalog.Covered.FindAll(pair => IsDue(pair.Covered.Name)))
+        {
+            if (merged != verified)
+                (verified, isSound) = (merged, Verify(reader, merged));
+            if (isSound)
+                platform.Store.Delete(covered.Name);
+            yield return TimeSpan.Zero;
+        }
+    }
+
+    private bool Verify(ArchiveReader reader, ListedChanges merged)
+    {
+        try
+        {
+            reader.ReadSegments(merged);
+            return true;
+        }
+        catch (ArchiveException unreadable)
+        {
+            // Readers prefer the merged object, so it must go if its segments are all there.
+            var segments = reader.Catalog.Covered.FindAll(pair => pair.By == merged && !pair.Covered.IsMerged);
+            var isReplaceable = unreadable.IsDamage && segments.Count == merged.Last - merged.First + 1;
+            if (isReplaceable)
+                platform.Store.Delete(merged.Name);
+            merger.OnDamage(isReplaceable ? 0 : merged.Last, unreadable.Message);
+            return false;
+        }
+    }
+
+    private IEnumerable<TimeSpan> DeleteExpired(ArchiveReader reader)
+    {
+        var (catalog, now) = (reader.Catalog, feed.WallTime);
+        if (_options.Retention == TimeSpan.Zero)
+            yield break;
+        for (var kept = catalog.Bases.FindLastIndex(listed => now - listed.At.Time - _options.RestoreGrace >= _options.Retention); kept >= 0; kept--)
+        {
+            var oldest = catalog.Bases[kept];
+            var changes = catalog.Changes.FindAll(listed => listed.Last < oldest.Resume && listed.Last < catalog.LastNumber);
+            if (kept == 0 && changes.Count == 0)
+                yield break;
+            using (var parts = reader.ReadBase(oldest).GetEnumerator())
+            {
+                while (_verifiedBase != oldest.Name && !IsUnreadable(oldest) && TryReadNext(parts, oldest))
+                    yield return TimeSpan.Zero;
+            }
+
+            if (_verifiedBase != oldest.Name)
+                continue;
+            // The bases go first: one without its changes would promise moments that are gone.
+            foreach (var expired in catalog.Bases[..kept])
+            {
+                platform.Store.Delete(expired.Name);
+                platform.OnEvent(ArchiveEvent.Expired, expired.At.ToString());
+                yield return TimeSpan.Zero;
+            }
+
+            foreach (var expired in changes.FindAll(listed => IsDue(listed.Name)))
+            {
+                platform.Store.Delete(expired.Name);
+                yield return TimeSpan.Zero;
+            }
+
+            yield break;
+        }
+    }
+
+    /// <summary>False at the end of the base, or at a fault in it.</summary>
+    private bool TryReadNext(IEnumerator<BasePart> parts, ListedBase listed)
+    {
+        try
+        {
+            if (parts.MoveNext())
+                return true;
+            _verifiedBase = listed.Name;
+        }
+        catch (ArchiveException unreadable)
+        {
+            _unreadable.Add(listed.Id);
+            platform.OnEvent(ArchiveEvent.FoundDamage, unreadable.Message);
+        }
+
+        return false;
+    }
+
+    /// <summary>The parts of bases that have expired or were never finished. Another member's upload is safe while it adds parts.</summary>
+    private IEnumerable<TimeSpan> DeleteParts(ArchiveCatalog catalog)
+    {
+        foreach (var (id, parts) in catalog.Parts)
+        {
+            if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name))
+                continue;
+            foreach (var part in parts)
+            {
+                platform.Store.Delete(part.Name);
+                yield return TimeSpan.Zero;
+            }
+        }
+    }
+}

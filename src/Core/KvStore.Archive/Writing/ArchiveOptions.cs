@@ -1,0 +1,52 @@
+namespace KvStore.Archive;
+
+/// <summary>The limits and times of a member's archive, with their reasons.</summary>
+public sealed record ArchiveOptions
+{
+    /// <summary>The newest changes that each member keeps in memory. An outage of the store that needs more leaves a gap.</summary>
+    public required int QueueBytes { get; init; }
+
+    /// <summary>How far back a restore can go. Zero: for ever.</summary>
+    public required TimeSpan Retention { get; init; }
+
+    /// <summary>The size at which a segment, a part or a merged object is full. About six are in memory at a time.</summary>
+    public int ObjectBytes => QueueBytes / 16;
+
+    /// <summary>The least time between two segments that are not full. It leaves half of the promised second for the upload.</summary>
+    public TimeSpan SegmentInterval { get; init; } = TimeSpan.FromMilliseconds(450);
+
+    /// <summary>How often the queue is looked at. Applying an entry wakes nobody.</summary>
+    public TimeSpan PollInterval { get; init; } = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The pause after a failure of the store. It also limits the requests that a broken store is paid for.</summary>
+    public TimeSpan RetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>How often a follower with new changes looks whether they are archived. Each look is two paid requests.</summary>
+    public TimeSpan CheckInterval { get; init; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>A follower that would leave a gap waits so many checks longer, because another member may still have the changes.</summary>
+    public int ChecksBeforeGap { get; init; } = 6;
+
+    /// <summary>How often segments are merged and old objects removed. It keeps single segments to about two pages of a listing.</summary>
+    public TimeSpan UpkeepInterval { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>The pause after failed upkeep. Each attempt at a base makes the member flush its store.</summary>
+    public TimeSpan UpkeepRetryInterval { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// An object is deleted only when it has been useless for this long. Writers depend on it, too (AR-2), so no release may shorten it.
+    /// </summary>
+    public TimeSpan DeletionGrace { get; init; } = TimeSpan.FromMinutes(4);
+
+    /// <summary>Added to <see cref="Retention"/>, so that a restore of the oldest moment can finish.</summary>
+    public TimeSpan RestoreGrace { get; init; } = TimeSpan.FromHours(1);
+
+    /// <summary>A cluster with changes gets a new base at least this often, because only a base lets older objects go.</summary>
+    public TimeSpan BaseInterval { get; init; } = TimeSpan.FromDays(1);
+
+    /// <summary>A new base is also due when the changes are larger than the last base and than this. It bounds the time of a restore.</summary>
+    public long BaseAfterBytes { get; init; } = 64L << 20;
+
+    /// <summary>How long a base waits for the member or the store. Meanwhile it keeps files of the member on disk.</summary>
+    public TimeSpan BasePatience { get; init; } = TimeSpan.FromMinutes(1);
+}

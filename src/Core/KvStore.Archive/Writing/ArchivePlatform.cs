@@ -1,0 +1,33 @@
+using KvStore.Node;
+using KvStore.Platform;
+
+namespace KvStore.Archive;
+
+/// <summary>What a member's archive needs from its environment. Both of its threads use all of it.</summary>
+public sealed record ArchivePlatform
+{
+    public required IArchiveStore Store { get; init; }
+
+    public required IKvNode Node { get; init; }
+
+    /// <summary>The keys as the key file has them now.</summary>
+    public required Func<ArchiveKeys> Keys { get; init; }
+
+    /// <summary>In production, from the operating system's random generator: the numbers are used for encryption.</summary>
+    public required Func<ulong> Random { get; init; }
+
+    /// <summary>Receives what an operator should hear of, with a sentence or the name of an object.</summary>
+    public required Action<ArchiveEvent, string> OnEvent { get; init; }
+}
+
+public enum ArchiveEvent
+{
+    BeganWriting,
+    Failed,
+    Recovered,
+    Gap,
+    BaseWritten,
+    Merged,
+    Expired,
+    FoundDamage,
+}

@@ -1,0 +1,153 @@
+using System.Threading;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// The slow work on the member that writes: bases, merging and deleting. It has its own thread, so that no segment waits for it. Each round
+/// begins with a listing and may end at any step, and rounds of two members may overlap.
+/// </summary>
+internal sealed class ArchiveUpkeep : IDisposable
+{
+    private readonly ArchivePlatform _platform;
+    private readonly ChangeFeed _feed;
+    private readonly ArchiveOptions _options;
+    private readonly ArchiveWriter _writer;
+    private readonly FrameCodec _codec;
+    private readonly BaseWriter _bases;
+    private readonly SegmentMerger _merger;
+    private readonly ArchiveCleaner _cleaner;
+    private IEnumerator<TimeSpan>? _round;
+    private Instant _roundDue = new(long.MinValue);
+    private Instant _retryDue = new(long.MinValue);
+    private long _spanWithBase;
+    private long _failures;
+    private long _writerFailures;
+    private volatile string? _problem;
+
+    public ArchiveUpkeep(ArchivePlatform platform, ChangeFeed feed, ArchiveWriter writer)
+    {
+        (_platform, _feed, _options, _writer) = (platform, feed, feed.Options, writer);
+        var buffer = new ByteWriter();
+        _codec = new FrameCodec(2 * _options.ObjectBytes);
+        _bases = new BaseWriter(platform, feed, writer, _codec, buffer);
+        _merger = new SegmentMerger(platform, _options.ObjectBytes, buffer);
+        _cleaner = new ArchiveCleaner(platform, feed, _merger);
+    }
+
+    /// <summary>The last span that is known to have a base. Any thread.</summary>
+    public long SpanWithBase => Volatile.Read(ref _spanWithBase);
+
+    /// <summary>Any thread.</summary>
+    public long Failures => Volatile.Read(ref _failures);
+
+    /// <summary>Why the last round failed. Any thread.</summary>
+    public string? Problem => _problem;
+
+    /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
+    public TimeSpan Step()
+    {
+        _bases.ReturnCopies();
+        var (state, now) = (_writer.State, _platform.Node.Now);
+        if (!state.IsWriter)
+        {
+            EndRound();
+            _problem = null;
+            return _options.RetryInterval;
+        }
+
+        // The outage that ended the last round is over, and may have left a gap that needs a base.
+        if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
+            (_roundDue, _retryDue, _writerFailures) = (now, now, state.Failures);
+        if (_round is null && (now < _retryDue || (now < _roundDue && state.End!.Header.Span == SpanWithBase)))
+            return _options.PollInterval;
+        try
+        {
+            if ((_round ??= Round(state.End!).GetEnumerator()).MoveNext())
+                return _round.Current;
+            EndRound();
+            (_problem, _roundDue, _retryDue) = (null, now + _options.UpkeepInterval, now + _options.RetryInterval);
+        }
+        catch (Exception failed) when (failed is StorageException or ArchiveException)
+        {
+            OnFailure(failed.Message);
+        }
+
+        return _options.PollInterval;
+    }
+
+    public void OnFailure(string problem)
+    {
+        EndRound();
+        _roundDue = _retryDue = _platform.Node.Now + _options.UpkeepRetryInterval;
+        (_problem, _writerFailures) = (problem, _writer.State is { Problem: null } state ? state.Failures : -1);
+        Interlocked.Increment(ref _failures);
+        _platform.OnEvent(ArchiveEvent.Failed, problem);
+    }
+
+    public void Dispose()
+    {
+        EndRound();
+        _codec.Dispose();
+    }
+
+    private void EndRound()
+    {
+        _round?.Dispose();
+        _round = null;
+    }
+
+    private IEnumerable<TimeSpan> Round(SegmentEnd end)
+    {
+        using var reader = new ArchiveReader(_platform.Store, _feed.History, _platform.Keys());
+        yield return TimeSpan.Zero;
+        if (IsBaseDue(reader, end.Header))
+        {
+            foreach (var pause in _bases.Run(_writer.State.End ?? end, span => Volatile.Write(ref _spanWithBase, span)))
+                yield return pause;
+            reader.Refresh();
+        }
+
+        foreach (var pause in _merger.Run(reader.Catalog))
+            yield return pause;
+        reader.Refresh();
+        foreach (var pause in _cleaner.Run(reader))
+            yield return pause;
+    }
+
+    private bool IsBaseDue(ArchiveReader reader, FrameHeader end)
+    {
+        var catalog = reader.Catalog;
+        if (catalog.Bases.FindLast(listed => listed.Span == end.Span) is not { } newest || !IsUsable(reader, newest))
+        {
+            Volatile.Write(ref _spanWithBase, 0);
+            return true;
+        }
+
+        Volatile.Write(ref _spanWithBase, end.Span);
+        var changedBytes = 0L;
+        foreach (var listed in catalog.Changes)
+            changedBytes += listed.First >= newest.Resume ? listed.Bytes : 0;
+        var interval = _options.Retention > TimeSpan.Zero && _options.Retention < _options.BaseInterval ? _options.Retention : _options.BaseInterval;
+        return end.End.Index > newest.At.Index
+            && (_feed.WallTime - newest.At.Time >= interval || changedBytes > Math.Max(catalog.BytesOf(newest), _options.BaseAfterBytes));
+    }
+
+    /// <summary>False if a restore from the base would fail, as far as a listing shows, or would need a key that is to be retired.</summary>
+    private bool IsUsable(ArchiveReader reader, ListedBase listed)
+    {
+        try
+        {
+            var (header, manifest) = reader.ReadManifest(listed);
+            if (reader.Catalog.FindMissing(listed, manifest) is { } missing)
+                throw ArchiveException.Missing(missing);
+            return header.KeyId == _platform.Keys().CurrentId && listed.Resume > _merger.LastDamaged && !_cleaner.IsUnreadable(listed);
+        }
+        catch (ArchiveException unreadable)
+        {
+            _platform.OnEvent(ArchiveEvent.FoundDamage, unreadable.Message);
+            return false;
+        }
+    }
+}

@@ -1,0 +1,82 @@
+using KvStore.Mvcc;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Writes a base: a copy of the member's store, in parts, and then the object that names the parts. The upkeep's thread only.</summary>
+/// <remarks>AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.</remarks>
+internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, ArchiveWriter writer, FrameCodec codec, ByteWriter body)
+{
+    private readonly ArchiveOptions _options = feed.Options;
+    private readonly List<StoreCopy> _unreturned = [];
+
+    /// <summary>Yields the pauses between its steps. Reports the span of the base, unless that span ends first.</summary>
+    public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
+    {
+        var copy = new StoreCopy();
+        var deadline = platform.Node.Now + _options.BasePatience;
+        while (platform.Node.Status.AppliedIndex < end.Header.End.Index || !platform.Node.TryAsk(RequestId.None, new NodeRequest.CopyStore(copy)))
+            yield return Wait(deadline, "this member is behind the archive");
+        try
+        {
+            while (copy.Store is null)
+                yield return Wait(deadline, "the member did not copy its store: is its disk full?");
+            var (index, copied) = (MetaRecords.ReadConsistent(copy.Store).Index, feed.WallTime);
+            WriterState state;
+            while ((state = writer.State).End?.Header.Span == end.Header.Span && state.Covered < index)
+                yield return Wait(deadline, "the changes before it are not archived yet");
+            if (state.End?.Header.Span != end.Header.Span || index < end.Header.End.Index)
+                yield break;
+            var header = new FrameHeader
+            {
+                Kind = FrameKind.Base,
+                History = feed.History,
+                Number = end.Header.Number + 1,
+                Span = end.Header.Span,
+                End = new ChangePoint(index, 0, Revision.Zero),
+                Time = ArchiveTimes.Later(copied, state.End!.Header.Time),
+                Previous = end.Hash,
+            };
+            foreach (var frame in BaseFrames.Of(copy.Store, header, _options.ObjectBytes, codec, body, platform.Keys(), platform.Random))
+            {
+                deadline = platform.Node.Now + _options.BasePatience;
+                while (!TryUpload(frame, deadline))
+                    yield return _options.RetryInterval;
+                if (frame.Header.Kind == FrameKind.Base)
+                {
+                    onWritten(header.Span);
+                    platform.OnEvent(ArchiveEvent.BaseWritten, frame.Header.Position.ToString());
+                }
+
+                yield return TimeSpan.Zero;
+            }
+        }
+        finally
+        {
+            _unreturned.Add(copy);
+            ReturnCopies();
+        }
+    }
+
+    /// <summary>Call this at each step: the member's lane may have been full.</summary>
+    public void ReturnCopies() => _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
+
+    private TimeSpan Wait(Instant deadline, string reason) =>
+        platform.Node.Now < deadline ? _options.PollInterval : throw new ArchiveException($"cannot write a base: {reason}");
+
+    private bool TryUpload(ArchiveFrame frame, Instant deadline)
+    {
+        try
+        {
+            if (platform.Store.TryCreate(frame.Source, frame.Bytes) || frame.Bytes.Span.SequenceEqual(platform.Store.Read(frame.Source)))
+                return true;
+            throw ArchiveException.Foreign(frame.Source, "this member has chosen its name, but did not write it");
+        }
+        catch (StorageException) when (platform.Node.Now < deadline)
+        {
+            return false;
+        }
+    }
+}

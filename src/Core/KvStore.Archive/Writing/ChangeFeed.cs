@@ -1,0 +1,106 @@
+using System.Buffers.Binary;
+using System.Threading;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>. Every member does this, so that any can take
+/// over. It is the only part of the archive that runs on the Apply lane.
+/// </summary>
+/// <remarks>
+/// Many entries change nothing, so a member cannot tell from its applied index whether the archive lacks something. Each batch therefore
+/// stores the last change: <c>marchived</c> → applied index, index and mark of that change. After a run without an archive the applied
+/// index differs, and the record does not count.
+/// </remarks>
+/// <param name="options">The size of the queue.</param>
+/// <param name="wallClock">The date and time in UTC. Any thread.</param>
+public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock) : IChangeObserver
+{
+    private const int StoredBytes = 3 * sizeof(ulong);
+
+    private readonly ByteWriter _results = new();
+    private ChangePoint _last;
+    private ulong _history;
+    private ulong _storedHistory;
+    private volatile FeedHead _head = new(0, default, LogIndex.Zero);
+    private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
+
+    /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
+    public ulong History
+    {
+        get => Volatile.Read(ref _history);
+        set => Volatile.Write(ref _history, value);
+    }
+
+    internal ArchiveOptions Options => options;
+
+    internal ChangeRing Ring { get; } = new(options.QueueBytes);
+
+    internal FeedHead Head => _head;
+
+    internal DateTime WallTime => wallClock();
+
+    internal ArchiveLineage Lineage => _opened.As(History);
+
+    private static ReadOnlySpan<byte> StoreKey => "marchived"u8;
+
+    public void OnStore(IOrderedStore store, LogIndex applied, Revision current)
+    {
+        var stored = new ByteWriter(StoredBytes);
+        _last = new ChangePoint(applied, 0, current);
+        if (store.TryGet(StoreKey, stored) && stored.WrittenSpan is { Length: StoredBytes } value
+            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value)
+        {
+            _last = new ChangePoint(
+                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..])), BinaryPrimitives.ReadUInt64BigEndian(value[16..]), current);
+        }
+
+        _opened = new Opening(ArchiveLineage.Load(store), current);
+        _storedHistory = _opened.Lineage.History;
+        _head = new FeedHead(Ring.End, _last, applied);
+    }
+
+    public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
+    {
+        _results.Clear(options.ObjectBytes);
+        var fits = ArchivedChange.TryWriteResults(_results, rows, Ring.ResultBytesMax);
+        if (fits && _results.WrittenCount == 0)
+            return;
+        var isCommand = CommandFields.TryRead(entry.Data.Span, out var command);
+        Check.That(isCommand, "only a command changes keys, leases, users or limits");
+        ArchivedChange.WriteUser(_results, command.Caller);
+        // Request IDs begin at a random number in each run of a member.
+        var point = new ChangePoint(entry.Index, ((command.Request.Value + entry.Term.Value) << 1) | 1, revision);
+        if (fits)
+            Ring.Offer(new QueuedChange(_last, point, ArchiveTimes.ToMicros(wallClock()), _results.WrittenCount), _results.WrittenSpan);
+        _last = point;
+    }
+
+    public void BeforeCommit(StoreBatch batch, LogIndex applied)
+    {
+        Span<byte> value = stackalloc byte[StoredBytes];
+        BinaryPrimitives.WriteUInt64BigEndian(value, applied.Value);
+        BinaryPrimitives.WriteUInt64BigEndian(value[8..], _last.Index.Value);
+        BinaryPrimitives.WriteUInt64BigEndian(value[16..], _last.Mark);
+        batch.Put(StoreKey, value);
+        if (History is not 0 and var history && history != _storedHistory)
+        {
+            Lineage.Put(batch);
+            _storedHistory = history;
+        }
+
+        _head = new FeedHead(Ring.End, _last, applied);
+    }
+
+    private sealed record Opening(ArchiveLineage Lineage, Revision Revision)
+    {
+        public ArchiveLineage As(ulong history) => Lineage.ContinuedAs(history, Revision);
+    }
+}
+
+/// <summary>The feed after a batch: the end of its ring, its last change, and its last entry.</summary>
+internal sealed record FeedHead(long Offset, ChangePoint Last, LogIndex Applied);

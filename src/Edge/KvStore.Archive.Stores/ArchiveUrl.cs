@@ -1,0 +1,82 @@
+using KvStore.Platform;
+
+namespace KvStore.Archive.Stores;
+
+/// <summary>
+/// Where an archive is: <c>file:///PATH</c>, or <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;conditional-writes=false</c>.
+/// A valid URL has no secret. An invalid one may, so no error repeats any part of it.
+/// </summary>
+public abstract record ArchiveUrl(string Text)
+{
+    private const string FileScheme = "file://";
+    private const string S3Scheme = "s3://";
+
+    /// <exception cref="FormatException">The URL is invalid.</exception>
+    public static ArchiveUrl Parse(string text)
+    {
+        if (text.StartsWith(FileScheme + "/", StringComparison.OrdinalIgnoreCase))
+            return ParseFile(text);
+        return text.StartsWith(S3Scheme, StringComparison.OrdinalIgnoreCase)
+            ? ParseS3(text)
+            : throw new FormatException("expected file:///PATH, with three slashes, or s3://BUCKET/PREFIX");
+    }
+
+    /// <summary>Asks nobody yet, and creates nothing. Dispose the result if it is disposable.</summary>
+    public abstract IArchiveStore Open();
+
+    public sealed override string ToString() => Text;
+
+    private static OfDirectory ParseFile(string text)
+    {
+        var path = Uri.UnescapeDataString(text[FileScheme.Length..]);
+        return path.Contains('\0', StringComparison.Ordinal) || text.Contains('?', StringComparison.Ordinal)
+            ? throw new FormatException("a file URL has only a path")
+            : new OfDirectory(text, Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)));
+    }
+
+    private static OfBucket ParseS3(string text)
+    {
+        if (Uri.UnescapeDataString(text).Contains('@', StringComparison.Ordinal))
+            throw new FormatException("credentials do not belong into the URL; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+        var parts = text[S3Scheme.Length..].Split('?', 2);
+        var path = parts[0].Split('/', StringSplitOptions.RemoveEmptyEntries).Select(Uri.UnescapeDataString).ToList();
+        if (parts[0] is "" or ['/', ..] || !IsName(path[0]))
+            throw new FormatException("the name of a bucket has only letters, digits, dots, hyphens and underscores; give a host with ?endpoint=URL");
+        if (path.Exists(static folder => folder is "." or ".." || folder.Any(char.IsControl)))
+            throw new FormatException("the prefix must not have . or .. as a part, or a control character");
+        var url = new OfBucket(text, path[0], string.Concat(path.Skip(1).Select(static folder => folder + "/")));
+        foreach (var option in parts is [_, var query] ? query.Split('&') : [])
+        {
+            url = Array.ConvertAll(option.Split('=', 2), Uri.UnescapeDataString) switch
+            {
+                ["endpoint", var endpoint] when IsEndpoint(endpoint) => url with { Endpoint = endpoint },
+                ["region", var region] when IsName(region) => url with { Region = region },
+                ["conditional-writes", var value] when value is "true" or "false" => url with { WritesConditionally = value == "true" },
+                _ => throw new FormatException("the options are endpoint=http[s]://HOST[:PORT], region=NAME and conditional-writes=false"),
+            };
+        }
+
+        return url;
+    }
+
+    private static bool IsName(string text) => text.Length > 0 && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_');
+
+    private static bool IsEndpoint(string text) => Uri.TryCreate(text, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", Query: "" };
+
+    internal sealed record OfDirectory(string Text, string Root) : ArchiveUrl(Text)
+    {
+        public override IArchiveStore Open() => new FileArchiveStore(Root);
+    }
+
+    /// <summary>The prefix is empty, or ends with a slash.</summary>
+    internal sealed record OfBucket(string Text, string Bucket, string Prefix) : ArchiveUrl(Text)
+    {
+        public string? Endpoint { get; init; }
+
+        public string? Region { get; init; }
+
+        public bool WritesConditionally { get; init; } = true;
+
+        public override IArchiveStore Open() => new S3ArchiveStore(this, credentials: null);
+    }
+}

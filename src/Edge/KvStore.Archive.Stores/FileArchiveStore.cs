@@ -1,0 +1,118 @@
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+
+namespace KvStore.Archive.Stores;
+
+/// <summary>An archive in a directory, which members on several machines share, for example by NFS. Only its owner can read it.</summary>
+internal sealed class FileArchiveStore(string root) : IArchiveStore
+{
+    /// <summary>Beside the first folder of an object's name. A crash leaves one or two files there.</summary>
+    private const string UnfinishedFolder = "unfinished";
+
+    /// <summary>No other member still writes a file that is so old.</summary>
+    private static readonly TimeSpan AbandonedAge = TimeSpan.FromHours(1);
+
+    private readonly OsFileSystem _files = new();
+    private volatile bool _hasCleaned;
+
+    public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Guard(name, () =>
+    {
+        var path = PathOf(name);
+        var folder = PathOf($"{name.Split('/')[0]}/{UnfinishedFolder}");
+        MakeDirectory(folder);
+        MakeDirectory(Path.GetDirectoryName(path)!);
+        RemoveAbandoned(folder);
+        var unfinished = $"{folder}/{Entropy.NextSeed():x16}";
+        try
+        {
+            using (var file = _files.Create(unfinished))
+            {
+                file.WriteAt(0, content.Span);
+                file.Sync();
+            }
+
+            var isNew = FileNames.TryLink(unfinished, path);
+            // Also if the name is taken: its creator may have failed before this step, and the caller goes on from it.
+            FileNames.Sync(path);
+            return isNew;
+        }
+        finally
+        {
+            _files.Delete(unfinished);
+        }
+    });
+
+    public byte[]? Read(string name) => Guard(name, () =>
+    {
+        try
+        {
+            return File.ReadAllBytes(PathOf(name));
+        }
+        catch (IOException missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
+    });
+
+    public IReadOnlyList<ListedObject> List(string folder, string after) => Guard(folder, () =>
+    {
+        var found = new List<ListedObject>();
+        foreach (var path in Entries(PathOf(folder), Directory.GetFiles).Order(StringComparer.Ordinal))
+        {
+            var name = $"{folder}/{Path.GetFileName(path)}";
+            // It may have been deleted since the directory was read.
+            if (string.CompareOrdinal(name, after) > 0 && new FileInfo(path) is { Exists: true } file)
+                found.Add(new ListedObject(name, file.Length));
+        }
+
+        return found;
+    });
+
+    public IReadOnlyList<string> ListFolders() => Guard("", () => Array.ConvertAll(Entries(root, Directory.GetDirectories), path => Path.GetFileName(path)));
+
+    public void Delete(string name) => _files.Delete(PathOf(name));
+
+    private string PathOf(string name) => Path.Join(root, name);
+
+    private static string[] Entries(string directory, Func<string, string[]> read)
+    {
+        try
+        {
+            return read(directory);
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return [];
+        }
+    }
+
+    private void MakeDirectory(string path)
+    {
+        if (Directory.Exists(path))
+            return;
+        MakeDirectory(Path.GetDirectoryName(path)!);
+        _files.CreateDirectory(path);
+        FileNames.Sync(path);
+    }
+
+    private void RemoveAbandoned(string folder)
+    {
+        if (_hasCleaned)
+            return;
+        _hasCleaned = true;
+        foreach (var path in Directory.GetFiles(folder).Where(static path => DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge))
+            File.Delete(path);
+    }
+
+    private T Guard<T>(string name, Func<T> call)
+    {
+        try
+        {
+            return call();
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            throw new StorageException($"{PathOf(name)}: {failed.Message}", failed);
+        }
+    }
+}
