@@ -194,3 +194,21 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{instance="stuck"}', value: 1}, {labels: '{instance="dropped"}', value: 1}]
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
+
+  - name: an archive fires while it stays behind, and for an hour after a gap
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_archive_lag_seconds{instance="stuck"}', values: 0 200 500 0x20}
+      - {series: 'kvstore_archive_lag_seconds{instance="brief"}', values: 0 0.5 40 0x20}
+      - {series: 'kvstore_archive_gaps_total{instance="gap"}', values: 0 1x20}
+      - {series: 'kvstore_archive_gaps_total{instance="restarted"}', values: 1x21}
+      - {series: 'process_start_time_seconds{instance="restarted"}', values: 0x21}
+      - {series: 'kvstore_archive_gaps_total{instance="long-ago"}', values: 1x21}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ArchiveBehind", instance="stuck"}', value: 1}
+          - {labels: '{alertname="ArchiveHasGap", instance="gap"}', value: 1}
+          - {labels: '{alertname="ArchiveHasGap", instance="restarted"}', value: 1}
+      - {expr: ALERTS, eval_time: 90m, exp_samples: []}

@@ -153,3 +153,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the audit trail is behind or has dropped lines."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#audittrailbehind'
+      - alert: ArchiveBehind
+        expr: kvstore_archive_lag_seconds > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the archive lacks the changes of the last {{ humanizeDuration $value }}."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#archivebehind'
+      - alert: ArchiveHasGap
+        # A restart is a common cause, and then the first sample of the counter already has the gap.
+        expr: increase(kvstore_archive_gaps_total[1h]) > 0 or (kvstore_archive_gaps_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the archive has a gap, whose moments cannot be restored."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#archivehasgap'

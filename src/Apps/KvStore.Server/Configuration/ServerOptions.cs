@@ -20,6 +20,7 @@ internal sealed record ServerOptions(Settings Settings)
     private static readonly FlagGroup Users = Flags.Group("Users and access");
     private static readonly FlagGroup Logging = Flags.Group("Logging, metrics and tracing");
     private static readonly FlagGroup Auditing = Flags.Group("Audit trail");
+    private static readonly FlagGroup Archiving = Flags.Group("Archive");
     private static readonly FlagGroup Limits = Flags.Group("Storage and limits");
 
     /// <summary>True for the flags of logging, limits and timing.</summary>
@@ -258,6 +259,13 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> AuditLogCompressFlag = Auditing.Bool("audit-log-compress", "false", "Compress rotated audit logs with gzip.");
     /// <summary>Null: the audit trail is off.</summary>
     public required AuditSettings? Audit { get; init; }
+
+    public static readonly ServerFlag<string> ArchiveUrlFlag = Archiving.Text("archive-url", "", "Archive every change to file:///PATH or s3://BUCKET/PREFIX, for `kvctl archive`. Give all members the same URL. Empty: off.");
+    public static readonly ServerFlag<string> ArchiveKeyFileFlag = Archiving.Text("archive-key-file", "", "Encrypt the archive with the first key in this file. Each line has a key from `openssl rand -hex 32`. Empty: no encryption.");
+    // Text, because a flag of a duration is cut to what a timer can wait for, which is less than two months.
+    public static readonly ServerFlag<string> ArchiveRetentionFlag = Archiving.Text("archive-retention", "168h", "How far back the archive can restore, such as 720h; older objects are removed. 0: keep everything.");
+    /// <summary>Null: the member has no archive.</summary>
+    public required ArchiveSettings? Archive { get; init; }
 
     public static readonly ServerFlag<bool> EnableGrpcGatewayFlag = Member.Bool("enable-grpc-gateway", "true", "Serve the JSON API under /v3.");
     public bool ServesJson { get; } = Settings.Get(EnableGrpcGatewayFlag);

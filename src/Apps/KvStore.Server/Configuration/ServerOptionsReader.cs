@@ -106,6 +106,7 @@ internal static class ServerOptionsReader
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
             Audit = AuditSettings.Read(settings, logOutputs),
+            Archive = ArchiveSettings.Read(settings),
             Memory = MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag)),
         };
     }

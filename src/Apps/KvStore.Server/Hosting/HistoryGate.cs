@@ -52,6 +52,16 @@ internal sealed class HistoryGate : IPeerGate
     /// <summary>Why this member must stop, once a peer has shown that its data directory is not the right one.</summary>
     public string? OwnFault => _ownFault;
 
+    /// <inheritdoc cref="Acquaintances.History"/>
+    public ulong History
+    {
+        get
+        {
+            lock (_lock)
+                return _known.History;
+        }
+    }
+
     /// <summary>True if the cluster has gone on with another history. This member's data must then not pass for the cluster's.</summary>
     public bool IsOutvoted
     {

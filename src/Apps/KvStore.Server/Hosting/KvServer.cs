@@ -53,6 +53,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly TaskCompletionSource<StoreRepair> _repair = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Takeover? _takeover;
     private AuditLog? _audit;
+    private MemberArchive? _archive;
     private KvNode? _node;
     private HistoryGate? _gate;
     private CorruptLeader? _corruptLeader;
@@ -143,6 +144,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (_network is not null)
             await _network.DisposeAsync().ConfigureAwait(false);
         _lanes.Dispose();
+        _archive?.Dispose();
         _audit?.Dispose();
         _node?.Dispose();
         _takeover?.Dispose();
@@ -178,6 +180,7 @@ internal sealed class KvServer : IAsyncDisposable
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
         _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _options.Memory, _logger) : null;
+        _metrics.Archive = _archive = _options.Archive is { } archive ? new MemberArchive(archive, _options.Memory, _logger) : null;
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
@@ -188,18 +191,20 @@ internal sealed class KvServer : IAsyncDisposable
         if (_takeover is not null)
             await ConvertAsync(_takeover, stop).ConfigureAwait(false);
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, Store, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
+        _node = await NodeSetup.StartAsync(_options, Store, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _archive?.Feed, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
 
         _gate = NodeSetup.OpenGate(_options, _node, _logger);
+        _archive?.Start(_node);
         var peerOptions = _options.Memory.Limit(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self));
         _network = new PeerNetwork(peerOptions with { Gate = _gate }, PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
-        _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, _apiOptions with { Audit = _audit?.Trail }, _auth.Security);
+        var api = _apiOptions with { Audit = _audit?.Trail, ArchiveStatus = _archive is null ? null : _archive.Status };
+        _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, api, _auth.Security);
         _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
@@ -388,6 +393,7 @@ internal sealed class KvServer : IAsyncDisposable
         // As a group, because the thread of a single command may have to wait for the disk.
         if (_gate!.OnTick(now) is { } command)
             _node.TryPropose([new Proposal(RequestId.None, command)]);
+        _archive?.Feed.History = _gate.History;
         if (_wasToldRemoved || _gate.OwnFault is not null || _node.Status is { IsRemoved: true } or { Quarantine: not null })
             _noMember.TrySetResult();
     }

@@ -19,7 +19,7 @@ internal static class NodeSetup
 
     public static async Task<KvNode> StartAsync(
         ServerOptions options, RocksStoreOptions store, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
-        AuditTrail? audit, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, Takeover? takeover, CancellationToken stop)
+        AuditTrail? audit, IChangeObserver? changes, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, Takeover? takeover, CancellationToken stop)
     {
         var platform = new NodePlatform
         {
@@ -37,6 +37,7 @@ internal static class NodeSetup
             Trace = trace,
             OnClusterFacts = new ClusterLog(logger).OnFacts,
             OnApplied = audit is null ? null : audit.OnApplied,
+            Changes = changes,
             BeforePromise = takeover is null ? null : takeover.Take,
             BeforeAdopt = () => TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
             Now = () => clock.Now,

@@ -55,6 +55,9 @@ internal static class MemoryShares
         };
     }
 
+    /// <summary>At least one request of etcd's largest size fits. The archive's other buffers take up to half as much again.</summary>
+    public static int ArchiveQueueBytes(this MemoryBudget budget) => (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
+
     public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) => peers with
     {
         // Raft's window, and the proposals of a follower.

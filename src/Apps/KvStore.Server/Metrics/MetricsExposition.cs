@@ -54,6 +54,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <summary>Set before the node starts.</summary>
     public MemberMemory? Memory { get; set; }
 
+    /// <summary>Set before the node starts; null without --archive-url.</summary>
+    public MemberArchive? Archive { get; set; }
+
     /// <summary>Set when the peer transport exists.</summary>
     public PeerNetwork? Network { get; set; }
 
@@ -103,6 +106,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
         (Audit?.Counts ?? default).WriteTo(text);
+        MemberArchive.WriteMetrics(text, Archive);
         Peers.WriteTo(text, status, Network?.Counters ?? []);
         text.Family("etcd_server_feature_enabled");
         foreach (var gate in FeatureGates.All)

@@ -38,6 +38,7 @@ internal sealed class MaintenanceService(
             IsLearner = status.IsLearner,
             StorageVersion = options.StorageVersion,
             DowngradeInfo = new DowngradeInfo { Enabled = status.DowngradeTarget.Length > 0, TargetVersion = status.DowngradeTarget },
+            Archive = options.ArchiveStatus?.Invoke(),
         };
         if (!status.HasLeader)
             response.Errors.Add(EtcdErrors.NoLeader.Text);

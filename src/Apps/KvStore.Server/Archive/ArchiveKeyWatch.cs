@@ -1,0 +1,45 @@
+using System.Diagnostics;
+using KvStore.Archive;
+using KvStore.Archive.Stores;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Reads the key file again now and then, so that keys are rotated without a restart. For the archive's threads, which may wait.</summary>
+internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private volatile ArchiveKeys _keys = settings.Keys;
+    private volatile string? _lastProblem;
+    private long _lastRead = Stopwatch.GetTimestamp();
+
+    public ArchiveKeys Read()
+    {
+        var last = Volatile.Read(ref _lastRead);
+        if (settings.KeyFile is { } path && Stopwatch.GetElapsedTime(last) >= Interval
+            && Interlocked.CompareExchange(ref _lastRead, Stopwatch.GetTimestamp(), last) == last)
+        {
+            Reload(path);
+        }
+
+        return _keys;
+    }
+
+    private void Reload(string path)
+    {
+        try
+        {
+            var keys = ArchiveKeys.Parse(ArchiveKeyFile.Read(path));
+            if (keys.CurrentId != _keys.CurrentId)
+                logger.Info("the archive is encrypted with a new key from now on", ("key-id", $"{keys.CurrentId:x16}"));
+            (_keys, _lastProblem) = (keys, null);
+        }
+        catch (FormatException invalid)
+        {
+            if (invalid.Message != _lastProblem)
+                logger.Warn("cannot load the archive's key file; still using the old keys", ("path", path), ("error", invalid.Message));
+            _lastProblem = invalid.Message;
+        }
+    }
+}

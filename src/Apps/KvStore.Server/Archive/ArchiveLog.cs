@@ -1,0 +1,49 @@
+using System.Diagnostics;
+using KvStore.Archive;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Writes the archive's events to the member's log. Any thread.</summary>
+internal sealed class ArchiveLog(ILogger logger)
+{
+    /// <summary>A store that is down fails twice a second.</summary>
+    private static readonly TimeSpan FailureInterval = TimeSpan.FromMinutes(1);
+
+    private long _lastFailure;
+    private volatile bool _isFailureLogged;
+
+    public void OnEvent(ArchiveEvent kind, string detail)
+    {
+        switch (kind)
+        {
+            case ArchiveEvent.BeganWriting:
+                logger.Info("this member writes the archive", ("reason", detail));
+                break;
+            case ArchiveEvent.Failed when Volatile.Read(ref _lastFailure) is var last && (last == 0 || Stopwatch.GetElapsedTime(last) >= FailureInterval):
+                Volatile.Write(ref _lastFailure, Stopwatch.GetTimestamp());
+                _isFailureLogged = true;
+                logger.Warn("cannot write the archive", ("error", detail));
+                break;
+            case ArchiveEvent.Recovered when _isFailureLogged:
+                _isFailureLogged = false;
+                logger.Info("the archive works again");
+                break;
+            case ArchiveEvent.Gap:
+                logger.Warn("the archive has a gap, whose moments cannot be restored; writing a new base", ("gap", detail));
+                break;
+            case ArchiveEvent.BaseWritten:
+                logger.Info("wrote a base to the archive", ("at", detail));
+                break;
+            case ArchiveEvent.Merged:
+                logger.DebugEvent("merged objects of the archive", ("object", detail));
+                break;
+            case ArchiveEvent.Expired:
+                logger.Info("removed an old base from the archive", ("at", detail));
+                break;
+            case ArchiveEvent.FoundDamage:
+                logger.Warn("cannot read an object of the archive; run `kvctl archive verify`", ("error", detail));
+                break;
+        }
+    }
+}
