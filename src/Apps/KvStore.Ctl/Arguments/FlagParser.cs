@@ -39,6 +39,14 @@ internal static class Flag
         return flag;
     }
 
+    /// <summary>Each use of the flag adds one value, which may contain commas.</summary>
+    public static Option<string[]> Repeated(string name, string usage)
+    {
+        var flag = Of<string[]>(name, "", usage, letter: null, TryList);
+        flag.CustomParser = static given => [.. given.Tokens.Select(static token => token.Value)];
+        return flag;
+    }
+
     public static string[] Split(string text) => text.Length > 0 ? text.Split(',') : [];
 
     /// <summary>strconv.ParseBool.</summary>

@@ -47,7 +47,7 @@ internal static class SnapshotRestoreCommand
     private static string DataDirectoryOf(ParseResult flags) =>
         flags.GetRequiredValue<string>("--data-dir") is { Length: > 0 } given ? given : flags.GetRequiredValue<string>("--name") + ".etcd";
 
-    private static NodeOptions Directories(ParseResult flags)
+    public static NodeOptions Directories(ParseResult flags)
     {
         var data = DataDirectoryOf(flags);
         var log = flags.GetRequiredValue<string>("--wal-dir");
@@ -71,7 +71,7 @@ internal static class SnapshotRestoreCommand
         }
     }
 
-    private static void RemoveUnfinished(NodeOptions options)
+    public static void RemoveUnfinished(NodeOptions options)
     {
         var files = new OsFileSystem();
         if (!files.Exists(options.DataDirectory))

@@ -147,6 +147,8 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
             Field("DowngradeEnabled", Rows.Bool(status.DowngradeInfo?.Enabled ?? false));
             if (release is not null)
                 Quoted("Release", release);
+            if (status.Archive is { } archive)
+                Quoted("Archive", Rows.Of(archive));
             Line("");
         }
     }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvStore.Node;
+using KvStore.Protocol.Archives;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -66,8 +67,15 @@ internal static class Rows
             GoText.Of(status.DowngradeInfo?.TargetVersion ?? ""),
             Bool(status.DowngradeInfo?.Enabled ?? false),
         ];
-        return endpoint.Release is { } release ? [.. row, release] : row;
+        row = endpoint.Release is { } release ? [.. row, release] : row;
+        return status.Archive is { } archive ? [.. row, Of(archive)] : row;
     }
+
+    /// <summary>Without a comma, which separates the columns of the simple format.</summary>
+    public static string Of(ArchiveStatus archive) =>
+        $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
+        + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")
+        + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'));
 
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 

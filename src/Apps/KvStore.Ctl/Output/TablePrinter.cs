@@ -14,8 +14,12 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
 
     public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors) => Table(Rows.HealthHeads, endpoints.Select(Rows.Of));
 
-    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) =>
-        Table(endpoints is [{ Release: not null }, ..] ? [.. Rows.StatusHeads, "release"] : Rows.StatusHeads, endpoints.Select(Rows.Of));
+    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints)
+    {
+        string[] heads = endpoints is [{ Release: not null }, ..] ? [.. Rows.StatusHeads, "release"] : Rows.StatusHeads;
+        heads = endpoints.Any(static endpoint => endpoint.Status.Archive is not null) ? [.. heads, "archive"] : heads;
+        Table(heads, endpoints.Select(Rows.Of).Select(row => row.Length < heads.Length ? [.. row, ""] : row));
+    }
 
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) => Table(Rows.HashHeads, endpoints.Select(Rows.Of));
 

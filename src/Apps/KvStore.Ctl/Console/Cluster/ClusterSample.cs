@@ -57,6 +57,13 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
             ["size"] = status.DbSize,
             ["sizeInUse"] = status.DbSizeInUse,
             ["quota"] = status.DbSizeQuota,
+            ["archive"] = status.Archive is not { } archive ? null : new JsonObject
+            {
+                ["isWriter"] = archive.IsWriter,
+                ["lagSeconds"] = archive.LagMs / 1000.0,
+                ["problem"] = archive.Problem,
+                ["gaps"] = archive.Gaps,
+            },
         },
     };
 }

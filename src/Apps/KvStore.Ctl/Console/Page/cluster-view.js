@@ -21,7 +21,7 @@ export const clusterView = ({ signal }) => {
         const rates = samples.map((sample, index) => revisionRate(samples[index - 1], sample));
         /** @param {'size' | 'behind'} figure */
         const byMember = figure => cluster.members.map(({ id }) => ({ label: memberName(cluster, id), values: samples.map(sample => sample.members[id]?.[figure]) }));
-        refresh(now, ...alarms(cluster), ...stalls(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
+        refresh(now, ...alarms(cluster), ...stalls(cluster), ...archiveProblems(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
         writes.draw({ times, series: [{ label: 'cluster', values: rates }] });
         sizes.draw({ times, series: byMember('size') });
         lag.draw({ times, series: byMember('behind') });
@@ -47,6 +47,19 @@ const alarms = cluster => cluster.alarms.map(({ alarm, member }) =>
 const stalls = cluster => cluster.members.flatMap(({ id, status }) =>
     status?.stall ? [notice('bad', name(memberName(cluster, id)), ` is stalled: ${status.stall}.`)] : []);
 
+/** @param {Cluster} cluster */
+const archiveProblems = cluster => cluster.members.flatMap(({ id, status }) =>
+    status?.archive?.problem ? [notice('warn', 'The archive on ', name(memberName(cluster, id)), `: ${status.archive.problem}.`)] : []);
+
+/** The member that writes knows the lag best. @param {Cluster} cluster */
+function archiveTile(cluster) {
+    const archives = cluster.members.flatMap(({ id, status }) => status?.archive ? [{ id, ...status.archive }] : []);
+    const best = archives.toSorted((a, b) => Number(b.isWriter) - Number(a.isWriter) || a.lagSeconds - b.lagSeconds).at(0);
+    if (!best) return undefined;
+    const gaps = archives.reduce((sum, archive) => sum + archive.gaps, 0);
+    return tile('Archive lag', `${number(best.lagSeconds)} s`, gaps > 0 ? `gaps: ${gaps}` : best.isWriter ? 'is being written' : 'no member writes');
+}
+
 /** @param {Cluster} cluster @param {number | undefined} rate */
 function tiles(cluster, rate) {
     const statuses = cluster.members.flatMap(member => member.status ?? []), largest = statuses.toSorted((a, b) => b.size - a.size).at(0);
@@ -56,7 +69,8 @@ function tiles(cluster, rate) {
         tile('Leader', cluster.leader ? name(memberName(cluster, cluster.leader)) : '–', term && `term ${term}`),
         tile('Revision', cluster.revision ?? '–', rate !== undefined && `${number(rate)} per second`),
         tile('Size', largest ? size(largest.size) : '–',
-            largest && (largest.quota > 0 ? `${number(100 * largest.size / largest.quota)} % of ${size(largest.quota)}` : `${size(largest.sizeInUse)} in use`)));
+            largest && (largest.quota > 0 ? `${number(100 * largest.size / largest.quota)} % of ${size(largest.quota)}` : `${size(largest.sizeInUse)} in use`)),
+        archiveTile(cluster));
 }
 
 /** @param {Cluster} cluster */

@@ -13,7 +13,11 @@ interface Session { mayWrite: boolean; user: string | null }
 interface Excerpt { start: Base64; size: number }
 interface Paged<Row> { total: number; pageSize: number; rows: Row[] }
 
-interface MemberStatus { version: string; hasLeader: boolean; stall: string | null; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number }
+interface ArchiveStatus { isWriter: boolean; lagSeconds: number; problem: string; gaps: number }
+interface MemberStatus {
+    version: string; hasLeader: boolean; stall: string | null; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number;
+    archive: ArchiveStatus | null;
+}
 interface Member { id: Int64; name: string; isLearner: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null }
 interface Sample { number: number; time: number; leader: Int64 | null; revision: Int64 | null; members: Record<Int64, { size: number; behind: number } | undefined> }
 interface Alarm { member: Int64; alarm: string }

@@ -1,0 +1,25 @@
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>Answers like `get`, from the archive alone.</summary>
+internal static class ArchiveGetCommand
+{
+    public static async Task RunAsync(Invocation call)
+    {
+        var printer = call.Printer;
+        var isPrefix = call.Line.GetValue<bool>("--prefix");
+        if (call.Line.GetValue<bool>("--print-value-only"))
+            (printer as SimplePrinter ?? throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`")).ValuesOnly = true;
+        printer.Get(await OpenedArchive.WithAsync(call, 2, archive =>
+        {
+            var wanted = GoText.ToBytes(call.Arguments[1]);
+            if (wanted.IsEmpty && !isPrefix)
+                throw new CtlException(ExitCode.BadArguments, "etcdserver: key is not provided");
+            var replay = archive.Replay("--at", "--rev", indexFlag: null);
+            var pairs = ArchivedKeys.Read(replay, key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span)).Values.ToList();
+            pairs.Sort(static (left, right) => ArchivedKeys.Compare(left.Key, right.Key));
+            return new RangeResponse { Header = new ResponseHeader { Revision = replay.Reached.Revision.Value }, Kvs = { pairs }, Count = pairs.Count };
+        }).ConfigureAwait(false));
+    }
+}

@@ -1,0 +1,99 @@
+using System.Buffers.Binary;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using KvStore.Archive;
+using KvStore.Primitives;
+
+namespace KvStore.Ctl;
+
+/// <summary>Prints a line for each changed key, lease, user, role or limit, and for each compaction. It never shows a password's hash.</summary>
+internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteString> prefixes)
+{
+    public static Task RunAsync(Invocation call)
+    {
+        var command = new ArchiveLogCommand(call, OpenedArchive.WantsJson(call), ArchivedKeys.Prefixes(call.Line));
+        // A line of progress would mix with the lines on the same terminal.
+        return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
+    }
+
+    private bool Print(OpenedArchive archive)
+    {
+        var from = call.Line.IsGiven("--from") ? archive.TimeOf("--from") : DateTime.MinValue;
+        var to = call.Line.IsGiven("--to") ? archive.TimeOf("--to") : DateTime.MaxValue;
+        if (from > to)
+            throw new CtlException(ExitCode.BadArguments, "--from is after --to");
+        archive.ShowProgress(archive.Reader, archive.Reader.StoredBytes);
+        foreach (var change in archive.Reader.ReadChanges(from, to, OnGap))
+        {
+            foreach (var version in change.Versions.Where(version => prefixes.Count == 0 || ArchivedKeys.HasPrefix(version.Key, prefixes)))
+                Print(change, version);
+            if (prefixes.Count > 0)
+                continue;
+            foreach (var record in change.Records)
+                Print(change, record);
+            if (change.Compacted > Revision.Zero)
+                Print(change, "COMPACT", change.Compacted.ToString(), json => json["compacted"] = change.Compacted.Value);
+        }
+
+        return true;
+    }
+
+    private void OnGap(ArchivePosition from, ArchivePosition to) =>
+        call.Errors.Write(WarningLine.Of("the archive has a gap, whose changes are not shown", "gap", $"from {from} to {to}"));
+
+    private void Print(ArchivedChange change, ArchivedVersion version)
+    {
+        var pair = version.ToKeyValue();
+        var lease = pair.Lease == 0 ? null : new LeaseId(pair.Lease).ToString();
+        var size = version.IsDeletion ? "" : $" ({GoNumbers.Size((ulong)pair.Value.Length)}{(lease is null ? "" : ", lease " + lease)})";
+        Print(change, version.IsDeletion ? "DELETE" : "PUT", Quote(pair.Key.Span) + size, json =>
+        {
+            json["key"] = pair.Key.ToBase64();
+            if (!version.IsDeletion)
+                json["value"] = pair.Value.ToBase64();
+            if (lease is not null)
+                json["lease"] = lease;
+        });
+    }
+
+    private void Print(ArchivedChange change, ArchivedRecord record)
+    {
+        var act = record.IsDeleted ? "DELETE" : "SET";
+        switch (record.Table)
+        {
+            case RecordTable.Lease:
+                var lease = new LeaseId(BinaryPrimitives.ReadInt64BigEndian(record.Name.Span)).ToString();
+                Print(change, $"LEASE-{act}", lease, json => json["lease"] = lease);
+                break;
+            case RecordTable.User or RecordTable.Role:
+                var kind = record.Table == RecordTable.User ? "USER" : "ROLE";
+                Print(change, $"{kind}-{act}", Quote(record.Name.Span), json => json["name"] = GoText.ToShown(GoText.OfBytes(record.Name.Span)));
+                break;
+            case RecordTable.Limit:
+                Print(change, $"LIMIT-{act}", Quote(record.Name.Span), json => json["prefix"] = Convert.ToBase64String(record.Name.Span));
+                break;
+            // Each change of a user or a role also writes this record, for the revision in it.
+            case RecordTable.Auth when change.Records.Count == 1:
+                Print(change, record.Value.Span[0] == 0 ? "AUTH-DISABLE" : "AUTH-ENABLE", "", static _ => { });
+                break;
+        }
+    }
+
+    private void Print(ArchivedChange change, string action, string subject, Action<JsonObject> describe)
+    {
+        if (!isJson)
+        {
+            var user = change.User.Length == 0 ? "-" : GoText.Quote(GoText.Of(change.User));
+            call.Output.Write($"{ArchiveTimes.Text(change.At.Time)} revision {change.At.Revision} index {change.At.Index} user {user} {action}");
+            call.Output.Write(subject.Length == 0 ? "\n" : $" {subject}\n");
+            return;
+        }
+
+        var json = ArchiveListCommand.Json(change.At);
+        (json["user"], json["action"]) = (change.User, action);
+        describe(json);
+        call.Output.Write(json.ToJsonString() + "\n");
+    }
+
+    private static string Quote(ReadOnlySpan<byte> bytes) => GoText.Quote(GoText.OfBytes(bytes));
+}

@@ -1,0 +1,154 @@
+using KvStore.Archive;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using KvStore.RocksDb;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Creates a member's data directory, or a snapshot, from an archived moment. Standard output gets only the flags with which the other
+/// members reach the same state, so that a script can pass them on.
+/// </summary>
+internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archive, long? givenBump)
+{
+    private const int PieceBytes = 1 << 20;
+
+    private readonly ArchiveReplay _replay = archive.Replay("--to-time", "--to-revision", "--to-index");
+    private long _bump;
+
+    public static async Task RunAsync(Invocation call)
+    {
+        var flags = call.Line;
+        var bump = GivenBump(flags);
+        Func<ArchiveRestoreCommand, string> restore;
+        if (flags.IsGiven("--to-snapshot"))
+        {
+            var file = SnapshotPath(flags);
+            restore = command => command.ToSnapshot(file);
+        }
+        else
+        {
+            var plan = await FoundingFlags.PlanAsync(flags, call.Stopping).ConfigureAwait(false);
+            var options = SnapshotRestoreCommand.Directories(flags);
+            restore = command => command.ToDirectory(plan, options);
+        }
+
+        var (done, same) = await OpenedArchive.WithAsync(call, 1, archive =>
+        {
+            var command = new ArchiveRestoreCommand(call, archive, bump);
+            return (restore(command), command.SameFlags());
+        }).ConfigureAwait(false);
+        call.Errors.Write(done + "\n");
+        if (flags.IsGiven("--to-snapshot"))
+            return;
+        call.Errors.Write("restore the other members with these flags, in place of a time or a revision:\n");
+        call.Errors.Flush();
+        call.Output.Write(same + "\n");
+    }
+
+    private static long? GivenBump(ParseResult flags)
+    {
+        long? bump = null;
+        if (flags.IsGiven("--bump-revision"))
+        {
+            var text = flags.GetRequiredValue<string>("--bump-revision");
+            bump = GoNumbers.TryParseUnsigned(text, out var number, out var error)
+                ? number
+                : throw new CtlException(ExitCode.BadArguments, $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}");
+        }
+
+        return flags.IsGiven("--mark-compacted") && flags.GetValue<bool>("--mark-compacted") == (bump == 0)
+            ? throw new CtlException(ExitCode.BadArguments, "an increased revision is always marked as compacted, and no other; leave out --mark-compacted")
+            : bump;
+    }
+
+    private static string SnapshotPath(ParseResult flags)
+    {
+        if (FoundingFlags.All.Select(static flag => flag.Name).Concat(["--data-dir", "--wal-dir"]).FirstOrDefault(flags.IsGiven) is { } other)
+            throw new CtlException(ExitCode.BadArguments, $"--to-snapshot and {other} cannot be set at the same time, choose one");
+        var given = flags.GetRequiredValue<string>("--to-snapshot");
+        if (given.Length == 0)
+            throw new CtlException(ExitCode.BadArguments, "--to-snapshot needs the name of a file");
+        var path = Path.GetFullPath(GoText.ToUnicode(given));
+        if (Path.Exists(path))
+            throw new CtlException(ExitCode.Error, $"{GoText.Quote(given)} exists; choose another name for the snapshot");
+        return Directory.Exists(Path.GetDirectoryName(path)) ? path : throw new CtlException(ExitCode.Error, $"open {given}: no such file or directory");
+    }
+
+    private static RocksOrderedStoreProvider Stores() => new(new RocksStoreOptions());
+
+    private string SameFlags() =>
+        FormattableString.Invariant($"--history {ArchiveNames.Folder(archive.Reader.History)} --to-index {_replay.Reached.Index} --bump-revision {_bump}");
+
+    private string ToDirectory(BootstrapPlan plan, NodeOptions options)
+    {
+        var created = new List<string>();
+        for (var path = Path.TrimEndingDirectorySeparator(options.DataDirectory); !Path.Exists(path); path = Path.GetDirectoryName(path)!)
+            created.Add(path);
+        try
+        {
+            if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
+                call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", options.DataDirectory));
+            var revision = SnapshotRestore.Run(new OsFileSystem(), Stores(), NoTrace.Instance, Fill, plan, options);
+            return $"{Restored(revision)} to {GoText.Of(options.DataDirectory)}: member {plan.Self} of cluster {plan.Cluster}";
+        }
+        catch
+        {
+            SnapshotRestoreCommand.RemoveUnfinished(options);
+            foreach (var path in created.Where(Directory.Exists).TakeWhile(static path => !Directory.EnumerateFileSystemEntries(path).Any()))
+                Directory.Delete(path);
+            throw;
+        }
+    }
+
+    /// <summary>The state is built in a store beside the file, because a snapshot is written in the order of its keys.</summary>
+    private string ToSnapshot(string path)
+    {
+        var files = new OsFileSystem();
+        var work = $"{path}{SnapshotDownload.Unfinished}-{Entropy.NextSeed():x16}";
+        try
+        {
+            files.CreateDirectory(work);
+            using var store = Stores().Open(work + "/store");
+            var revision = Fill(store);
+            ArchiveRestore.MarkAsSnapshot(store, _replay.Reached);
+            var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested) ?? throw new OperationCanceledException();
+            var written = 0L;
+            archive.ShowProgress(() => $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written");
+            using (var file = files.Create(work + "/snapshot"))
+            {
+                foreach (var piece in image.Pieces(PieceBytes))
+                {
+                    call.Stopping.ThrowIfCancellationRequested();
+                    file.WriteAt(written, piece.Span);
+                    Interlocked.Add(ref written, piece.Length);
+                }
+
+                file.Sync();
+            }
+
+            files.Rename(work + "/snapshot", path);
+            FileNames.Sync(path);
+            return $"{Restored(revision)} to the snapshot {GoText.Of(path)}";
+        }
+        finally
+        {
+            files.DeleteDirectory(work);
+        }
+    }
+
+    private Revision Fill(IOrderedStore store)
+    {
+        // Clients may also have seen the revisions of a cluster that was restored from this archive earlier.
+        var highest = givenBump is null ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history))) : Revision.Zero;
+        return ArchiveRestore.Run(_replay, store, reached =>
+        {
+            archive.ShowProgress(static () => "removing compacted versions");
+            return _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached);
+        }, call.Stopping.ThrowIfCancellationRequested);
+    }
+
+    private string Restored(Revision revision) => $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");
+}

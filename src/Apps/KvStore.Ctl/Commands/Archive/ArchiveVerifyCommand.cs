@@ -1,0 +1,32 @@
+using KvStore.Archive;
+
+namespace KvStore.Ctl;
+
+/// <summary>Reads every wanted history back. The exit code says whether all is well; each fault gets a line on standard error.</summary>
+internal static class ArchiveVerifyCommand
+{
+    public static async Task RunAsync(Invocation call)
+    {
+        var results = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history =>
+        {
+            var reader = archive.ReaderOf(history);
+            archive.ShowProgress(reader, reader.StoredBytes);
+            return (Name: ArchiveNames.Folder(history), reader.StoredBytes, Found: ArchiveVerification.Of(reader), Gaps: ArchiveSpans.Of(reader).Count - 1);
+        })).ConfigureAwait(false);
+        foreach (var (name, bytes, found, gaps) in results)
+        {
+            foreach (var stranger in found.Strangers)
+                call.Errors.Write(WarningLine.Of("an object is not part of the archive, and is ignored", "object", stranger));
+            foreach (var fault in found.Faults)
+                call.Errors.Write(GoText.Of(fault) + "\n");
+            if (found.Faults.Count == 0)
+            {
+                call.Output.Write(FormattableString.Invariant(
+                    $"history {name} is intact: {GoNumbers.Size((ulong)bytes)}, bases: {found.Bases}, changes: {found.Changes}, gaps: {gaps}\n"));
+            }
+        }
+
+        if (results.FindAll(static result => result.Found.Faults.Count > 0) is [_, ..] faulty)
+            throw new CtlException(ExitCode.Error, $"not all moments of history {string.Join(", ", faulty.Select(static result => result.Name))} can be restored");
+    }
+}

@@ -1,0 +1,142 @@
+using System.Globalization;
+using KvStore.Archive;
+using KvStore.Archive.Stores;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Ctl;
+
+/// <summary>The archive that a command line names, with its keys, its history and its moment. Its methods wait for the store.</summary>
+internal sealed class OpenedArchive : IDisposable
+{
+    private readonly Invocation _call;
+    private readonly ReadAheadStore _store;
+    private readonly ArchiveKeys _keys;
+    private readonly Dictionary<ulong, ArchiveReader> _readers = [];
+    private List<ulong>? _histories;
+    private volatile Func<string> _progress = static () => "listing the archive";
+
+    private OpenedArchive(Invocation call)
+    {
+        _call = call;
+        Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(call.Arguments[0])));
+        _keys = call.Line.GetRequiredValue<string>("--archive-key-file") is var path && call.Line.IsGiven("--archive-key-file")
+            ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () => ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path))))
+            : ArchiveKeys.None;
+        _store = new ReadAheadStore(Url.Open(), call.Stopping);
+    }
+
+    public ArchiveUrl Url { get; }
+
+    public List<ulong> Histories => _histories ??= ArchiveNames.Histories(_store) is [_, ..] found
+        ? found
+        : throw new ArchiveException($"{Url} has no archive");
+
+    /// <summary>The history of --history, or all.</summary>
+    public List<ulong> Wanted
+    {
+        get
+        {
+            if (!_call.Line.IsGiven("--history"))
+                return Histories;
+            var given = _call.Line.GetRequiredValue<string>("--history");
+            return GoNumbers.TryParseHexUInt64(given, out var history, out _) && Histories.Contains(history)
+                ? [history]
+                : throw new ArchiveException($"{Url} has no history {GoText.ToShown(GoText.Quote(given))}; it has {Names(Histories)}");
+        }
+    }
+
+    /// <summary>The reader of the only wanted history. Nobody but the operator knows which of several is the right one.</summary>
+    public ArchiveReader Reader => Wanted is [var only]
+        ? ReaderOf(only)
+        : throw new ArchiveException($"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)");
+
+    /// <summary>Runs a command's work, and shows its progress. A fault of the archive ends the program with one line.</summary>
+    public static async Task<T> WithAsync<T>(Invocation call, int arguments, Func<OpenedArchive, T> work, bool showsProgress = true)
+    {
+        if (call.Arguments.Count != arguments)
+            throw new CtlException(ExitCode.BadArguments, $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments");
+        using var archive = new OpenedArchive(call);
+        try
+        {
+            var working = Task.Factory.StartNew(() => work(archive), call.Stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            return await (showsProgress ? call.Progress.WhileAsync(working, () => archive._progress()) : working).ConfigureAwait(false);
+        }
+        catch (Exception failed) when (failed is ArchiveException or StorageException)
+        {
+            throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
+        }
+    }
+
+    /// <summary>True for -w json. The commands whose answers are no messages of etcd have only this and the simple format.</summary>
+    public static bool WantsJson(Invocation call) => call.Line.GetRequiredValue<string>("--write-out") switch
+    {
+        "simple" => false,
+        "json" => true,
+        var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
+    };
+
+    public ArchiveReader ReaderOf(ulong history) =>
+        _readers.TryGetValue(history, out var reader) ? reader : _readers[history] = new ArchiveReader(_store, history, _keys);
+
+    /// <summary>The way to the moment that one of these flags names, or to the latest. Warns of a time after the archive's end.</summary>
+    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag)
+    {
+        var line = _call.Line;
+        ArchiveMoment moment = new[] { timeFlag, revisionFlag, indexFlag }.Where(flag => flag is not null && line.IsGiven(flag)).ToList() switch
+        {
+            [] => ArchiveMoment.Latest,
+            [var flag] when flag == timeFlag => new ArchiveMoment.AtTime(TimeOf(timeFlag)),
+            [var flag] when flag == revisionFlag => new ArchiveMoment.AtRevision(new Revision(line.GetValue<long>(revisionFlag))),
+            [_] => new ArchiveMoment.AtIndex(new LogIndex((ulong)line.GetValue<long>(indexFlag!))),
+            var flags => throw new CtlException(ExitCode.BadArguments, $"{string.Join(" and ", flags)} cannot be set at the same time, choose one"),
+        };
+        var reader = Reader;
+        var replay = ArchiveReplay.To(reader, moment);
+        if (replay.IsAfterEnd)
+            _call.Errors.Write(WarningLine.Of($"{moment} is after the archive's last change; using the last archived state", "archive-end", $"{replay.SpanEnd}"));
+        ShowProgress(reader, replay.ExpectedBytes);
+        return replay;
+    }
+
+    public DateTime TimeOf(string flag)
+    {
+        var text = _call.Line.GetRequiredValue<string>(flag);
+        var spans = new Lazy<List<ArchiveSpan>>(() => ArchiveSpans.Of(Reader));
+        try
+        {
+            return TypedTime.Parse(GoText.ToShown(text), _call.Environment.Time.GetUtcNow().UtcDateTime, () => spans.Value.FirstOrDefault()?.Start.Time);
+        }
+        catch (FormatException invalid)
+        {
+            var moments = spans.Value.Count == 0 ? "" : $"; the archive has the moments {string.Join(", and ", spans.Value)}";
+            throw new CtlException(ExitCode.BadArguments, $"invalid {flag} {GoText.Quote(text)}: {GoText.Of(invalid.Message)}{moments}");
+        }
+    }
+
+    public void ShowProgress(Func<string> text) => _progress = text;
+
+    public void ShowProgress(ArchiveReader reader, long expectedBytes) => _progress = () => string.Create(
+        CultureInfo.InvariantCulture, $"{GoNumbers.Size((ulong)reader.BytesRead)} of about {GoNumbers.Size((ulong)Math.Max(expectedBytes, reader.BytesRead))} read");
+
+    public void Dispose()
+    {
+        foreach (var reader in _readers.Values)
+            reader.Dispose();
+        _store.Dispose();
+    }
+
+    private static string Names(List<ulong> histories) => string.Join(", ", histories.Select(ArchiveNames.Folder));
+
+    private static T Read<T>(string what, Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (FormatException invalid)
+        {
+            throw new CtlException(ExitCode.BadArguments, $"{what}: {GoText.Of(invalid.Message)}");
+        }
+    }
+}

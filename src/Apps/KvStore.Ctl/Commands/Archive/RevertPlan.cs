@@ -1,0 +1,102 @@
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+
+namespace KvStore.Ctl;
+
+/// <summary>Compares the keys of an archived moment with those of the running cluster.</summary>
+internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWithoutLease, CancellationToken stopping)
+{
+    /// <summary>Small enough for an answer with values of a megabyte.</summary>
+    private const int PageKeys = 128;
+
+    private readonly Dictionary<long, bool> _leasesAlive = [];
+
+    /// <summary>
+    /// The differences, in the order in which their keys were created, and the newer keys last. So an owner in Kubernetes is back before
+    /// its dependents, which would otherwise be collected as garbage.
+    /// </summary>
+    /// <param name="then">The archived keys. It is emptied.</param>
+    /// <param name="prefixes">None is a prefix of another.</param>
+    public async Task<List<RevertStep>> MakeAsync(Dictionary<ByteString, KeyValue> then, List<ByteString> prefixes)
+    {
+        var steps = new List<RevertStep>();
+        foreach (var prefix in prefixes)
+        {
+            await foreach (var now in ReadAsync(prefix).ConfigureAwait(false))
+            {
+                if (!then.Remove(now.Key, out var old))
+                    steps.Add(new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision));
+                else if (old.Value != now.Value || (old.Lease != now.Lease && await IsAliveAsync(old.Lease).ConfigureAwait(false)))
+                    steps.Add(await PutAsync(RevertAction.Change, old, now.ModRevision).ConfigureAwait(false));
+            }
+        }
+
+        foreach (var old in then.Values)
+            steps.Add(await PutAsync(RevertAction.Create, old, seenRevision: 0).ConfigureAwait(false));
+        then.Clear();
+        return [.. steps.OrderBy(static step => step.Then?.CreateRevision ?? long.MaxValue).ThenBy(static step => step.Key, Comparer<ByteString>.Create(ArchivedKeys.Compare))];
+    }
+
+    private async Task<RevertStep> PutAsync(RevertAction action, KeyValue old, long seenRevision)
+    {
+        var isLeaseGone = !await IsAliveAsync(old.Lease).ConfigureAwait(false);
+        return new RevertStep(isLeaseGone && !putsWithoutLease ? RevertAction.Skip : action, old.Key, seenRevision) { Then = old, IsLeaseGone = isLeaseGone };
+    }
+
+    /// <summary>True also for "no lease".</summary>
+    private async Task<bool> IsAliveAsync(long lease)
+    {
+        if (lease == 0)
+            return true;
+        if (_leasesAlive.TryGetValue(lease, out var isAlive))
+            return isAlive;
+        var answer = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, stopping).ConfigureAwait(false);
+        return _leasesAlive[lease] = answer.TTL >= 0;
+    }
+
+    /// <summary>The pages need no common revision, which a compaction could take away: each write compares its own key.</summary>
+    private async IAsyncEnumerable<KeyValue> ReadAsync(ByteString prefix)
+    {
+        var request = new RangeRequest
+        {
+            Key = prefix.IsEmpty ? KeyRanges.FromKey : prefix,
+            RangeEnd = prefix.IsEmpty ? KeyRanges.FromKey : KeyRanges.PrefixEnd(prefix.Span),
+            Limit = PageKeys,
+        };
+        while (true)
+        {
+            var page = await client.Kv.RangeAsync(request, stopping).ConfigureAwait(false);
+            foreach (var pair in page.Kvs)
+                yield return pair;
+            if (!page.More)
+                yield break;
+            request.Key = KeyRanges.Behind(page.Kvs[^1].Key);
+        }
+    }
+}
+
+/// <summary>What happens to one key. It is written only if its revision is still the one that was seen; zero means that it is missing.</summary>
+internal sealed record RevertStep(RevertAction Action, ByteString Key, long SeenRevision)
+{
+    /// <summary>Null for a newer key.</summary>
+    public KeyValue? Then { get; init; }
+
+    public bool IsLeaseGone { get; init; }
+
+    public bool Writes => Action is RevertAction.Create or RevertAction.Change or RevertAction.Delete;
+}
+
+internal enum RevertAction
+{
+    Create,
+    Change,
+    Delete,
+
+    /// <summary>A newer key, without --delete-newer.</summary>
+    Keep,
+
+    /// <summary>A key whose lease is gone, without --without-lease.</summary>
+    Skip,
+}
