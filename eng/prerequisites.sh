@@ -119,9 +119,17 @@ need_promtool() {
 # Debian has no package of Kubernetes' servers; conda-forge has.
 need_kubernetes() {
   [ ! -x "$CACHE/kubernetes/bin/kube-apiserver" ] || return 0
-  say "fetching Kubernetes for the tests of its manifests"
+  say "fetching Kubernetes for the tests that run it"
   micromamba create -y -q -p "$CACHE/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >/dev/null ||
     say "those tests will fail: install micromamba, or put kubectl, kube-apiserver, kube-controller-manager and kube-scheduler into .cache/kubernetes/bin"
+}
+
+# A real S3 server, for the tests of the archive. Debian has no package of it; conda-forge has.
+need_minio() {
+  [ ! -x "${KVSTORE_MINIO_DIR:-$CACHE/minio/bin}/minio" ] || return 0
+  command -v micromamba >/dev/null 2>&1 || { say "the tests with an S3 server are skipped: install micromamba, or put minio into .cache/minio/bin"; return 0; }
+  say "fetching MinIO for the tests of the archive"
+  micromamba create -y -q -p "$CACHE/minio" -c conda-forge minio-server >/dev/null || die "minio-server could not be downloaded; put minio into .cache/minio/bin"
 }
 
 # Debian has no package of it; conda-forge has. Fails if it cannot be had.

@@ -21,6 +21,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
+      - uses: mamba-org/setup-micromamba@v2
       - run: test "v$(./build.sh version)" = "$GITHUB_REF_NAME"
       - run: ./build.sh test
       - run: ./build.sh package

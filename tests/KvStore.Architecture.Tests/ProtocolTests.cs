@@ -27,6 +27,7 @@ public sealed class ProtocolTests
     [
         RpcReflection.Descriptor, KvReflection.Descriptor, AuthReflection.Descriptor, ElectionReflection.Descriptor,
         LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, Protocol.Tops.TopReflection.Descriptor,
+        Protocol.Archives.ArchiveReflection.Descriptor,
     ];
 
     private static IEnumerable<string> Describe(FileDescriptor file)

@@ -10,6 +10,8 @@ public sealed partial class WallClockTests
     /// <summary>The files that read the system's clock, and what they need it for.</summary>
     private static readonly Dictionary<string, string> _explained = new(StringComparer.Ordinal)
     {
+        ["MemberArchive.cs"] = "the dates of archived changes",
+        ["FileArchiveStore.cs"] = "the age of files that a crash has left",
         ["AuditLine.cs"] = "a date that is written",
         ["AuditQueue.cs"] = "a date that is written",
         ["CallRecorder.cs"] = "a date that is written",

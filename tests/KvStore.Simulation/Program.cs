@@ -10,11 +10,14 @@ const string Usage = """
     ./build.sh simulate --swarm SECONDS      seeds from a random start for so long
     ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
+    With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
     """;
 Func<ulong, TextWriter?, RunResult> run = NodeRun.Run;
 var report = NodeMinimums.NewReport();
 if (args is ["--raft", ..])
     (run, report, args) = (ReplicaRun.Run, ReplicaMinimums.NewReport(), args[1..]);
+if (args is ["--archive", ..])
+    (run, report, args) = (NodeRun.RunWithArchive, ArchiveRun.NewReport(), args[1..]);
 switch (args)
 {
     case ["--seed", var seed, .. var rest]:

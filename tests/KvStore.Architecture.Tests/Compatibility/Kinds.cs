@@ -53,7 +53,7 @@ internal static class Kinds
     {
         var table = RowTable.Read("fields.txt");
         var messages = Methods().SelectMany(method => new[] { method.InputType, method.OutputType }).SelectMany(Reachable).Distinct().OrderBy(message => message.FullName, StringComparer.Ordinal).ToArray();
-        var fields = messages.SelectMany(message => message.Fields.InFieldNumberOrder()).Select(field => (Key: field.FullName, Facts: (string[])[TypeOf(field)], Seen: "field " + field.FullName));
+        var fields = messages.SelectMany(message => message.Fields.InFieldNumberOrder()).Where(IsEtcds).Select(field => (Key: field.FullName, Facts: (string[])[TypeOf(field)], Seen: "field " + field.FullName));
         var values = messages.SelectMany(message => message.Fields.InFieldNumberOrder()).Where(field => field.FieldType == FieldType.Enum).Select(field => field.EnumType).Distinct()
             .SelectMany(type => type.Values.Where(value => value.Number != 0).Select(value => (Key: $"{type.FullName}.{value.Name}", Facts: (string[])[$"value {value.Number}"], Seen: $"value {type.FullName}.{value.Name}")));
         return new Kind(
@@ -116,12 +116,14 @@ internal static class Kinds
         {
             if (!found.Add(next))
                 continue;
-            foreach (var field in next.Fields.InFieldNumberOrder().Where(field => field.FieldType == FieldType.Message))
+            foreach (var field in next.Fields.InFieldNumberOrder().Where(field => field.FieldType == FieldType.Message && IsEtcds(field)))
                 open.Push(field.MessageType);
         }
 
         return found;
     }
+
+    private static bool IsEtcds(FieldDescriptor field) => field != StatusResponse.Descriptor.FindFieldByNumber(StatusResponse.ArchiveFieldNumber);
 
     private static string TypeOf(FieldDescriptor field)
     {

@@ -58,6 +58,7 @@ internal sealed class NodeMember : IReplies<Reply>
             using (var view = node.OpenView())
                 _run.Events.OnPublished(view);
             _run.Network.Connect(process, new Inbox(node));
+            _run.Archive?.Start(Id, node);
             TickLater(process, node);
         });
     }
@@ -104,6 +105,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.States.OnApplied(Id, index, view);
         _run.Events.OnPublished(view);
         _run.OnApplied(this, index);
+        _run.Archive?.OnApplied(Id, node, index);
     }
 
     private NodePlatform DoorsOf(SimulatedProcess process) => new()
@@ -114,6 +116,7 @@ internal sealed class NodeMember : IReplies<Reply>
         Lanes = new SimulatedLanes(process),
         Replies = this,
         Trace = new NodeTrace(this, _run),
+        Changes = _run.Archive?.Observe(process),
         Now = () => process.Now,
         Seed = _run.World.Chance.NextUInt64(),
     };

@@ -94,6 +94,9 @@ public sealed class NodeRun
 
     internal EventHistory Events { get; }
 
+    /// <summary>Null unless the members have an archive.</summary>
+    internal ArchiveRun? Archive { get; private set; }
+
     internal bool IsHealed { get; private set; }
 
     /// <summary>Some member that takes itself for the leader; which one is a matter of chance while there are two.</summary>
@@ -101,11 +104,20 @@ public sealed class NodeRun
 
     private RevisionHistory History => Clients.History;
 
-    public static RunResult Run(ulong seed, TextWriter? lines = null)
+    public static RunResult Run(ulong seed, TextWriter? lines = null) => Run(new NodeRun(seed, lines), seed);
+
+    public static RunResult RunWithArchive(ulong seed, TextWriter? lines = null)
     {
         var run = new NodeRun(seed, lines);
+        run.Archive = new ArchiveRun(run);
+        return Run(run, seed);
+    }
+
+    private static RunResult Run(NodeRun run, ulong seed)
+    {
         run.RunSafetyPhase();
         run.RunLivenessPhase();
+        run.Archive?.Finish();
         run.History.CheckSightings(run.Events);
         return new RunResult(
             seed, run.World.Failure, run.World.Transcript.Hash, run.World.Transcript.Events, run.States.Terms, run.States.States,

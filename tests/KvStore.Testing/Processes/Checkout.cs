@@ -20,6 +20,9 @@ public static class Checkout
     /// <summary>Prometheus' own checker of alert rules.</summary>
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 
+    /// <summary>A real server with S3's interface. It is missing on a machine without micromamba.</summary>
+    public static string Minio => Path.Combine(Environment.GetEnvironmentVariable("KVSTORE_MINIO_DIR") ?? Path.Combine(Root, ".cache/minio/bin"), "minio");
+
     private static string Peer(string variable, string folder, string name)
     {
         var path = Path.Combine(Environment.GetEnvironmentVariable(variable) ?? Path.Combine(Root, folder), name);

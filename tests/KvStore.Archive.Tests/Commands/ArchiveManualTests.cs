@@ -1,0 +1,71 @@
+using System.Text.RegularExpressions;
+using KvStore.Client;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Runs every block of docs/operations/ARCHIVE.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
+public sealed partial class ArchiveManualTests : IDisposable
+{
+    private readonly TestFolder _folder = new();
+    private readonly Dictionary<string, string> _variables = [];
+    private readonly Dictionary<string, string> _blocks = Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operations/ARCHIVE.md")))
+        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public async Task EveryBlock_DoesWhatThePageSays()
+    {
+        var flags = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"));
+        foreach (var pair in flags.Arguments.Chunk(2))
+            _variables["ETCD_" + pair[0][2..].ToUpperInvariant().Replace('-', '_')] = pair[1];
+        var ports = FreePorts.Take(2);
+        (_variables["PEER1"], _variables["PEER2"]) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
+        _variables["CLUSTER"] = $"m1={_variables["PEER1"]},m2={_variables["PEER2"]}";
+        _variables["PATH"] = string.Join(':', Path.GetDirectoryName(Checkout.Ctl), Path.GetDirectoryName(Checkout.Server), Environment.GetEnvironmentVariable("PATH"));
+        _variables["ARCHIVE"] = "file://" + _folder.Combine("archive");
+        (_variables["KVCTL_ENDPOINTS"], _variables["KVCTL_COMMAND_TIMEOUT"], _variables["KVCTL_DIAL_TIMEOUT"]) = (flags.Endpoint, "60s", "60s");
+        using var server = Start("start");
+        await Until.TrueAsync("a base", () => Task.FromResult(server.Errors.Contains("wrote a base", StringComparison.Ordinal)));
+        using var client = new KvClient(ArchivingMember.OptionsFor(flags));
+        await client.Kv.PutAsync("/app/config", "good");
+        _variables["WHEN"] = ArchiveTimes.Text(DateTime.UtcNow);
+        await client.Kv.DeleteAsync(KeyRange.All);
+        await Until.ArchivedAsync(client);
+
+        (await RunAsync("check")).Should().Contain("archive lag 0s (writer)").And.Contain("(revision 3, index").And.Contain("is intact");
+        (await RunAsync("look-back")).Should().Match("* PUT \"/app/config\" (4 B)\n* DELETE \"/app/config\"\n/app/config\ngood\n");
+        (await RunAsync("revert")).Should().Be("create \"/app/config\"\ncreate \"/app/config\"\n");
+        (await client.Kv.CountAsync("/app/config")).Should().Be(1);
+
+        await RunAsync("rotate");
+        await Until.TrueAsync("the new key", () => Task.FromResult(server.Errors.Contains("encrypted with a new key", StringComparison.Ordinal)));
+        await client.Kv.PutAsync("/app/new", "key");
+        await Until.ArchivedAsync(client);
+        await RunAsync("snapshot");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"])).Output.Should().Contain("\"revision\":10000000");
+
+        _variables["same"] = (await RunAsync("restore-first", "echo $same")).Trim();
+        (await RunAsync("restore-others")).Trim().Should().Be(_variables["same"]).And.StartWith("--history ");
+        Directory.Exists(_folder.Combine("m2.etcd/member")).Should().BeTrue();
+        _blocks.Should().BeEmpty("every block is run");
+    }
+
+    private ChildProcess Start(string block, string more = "")
+    {
+        _blocks.Remove(block, out var commands).Should().BeTrue(block);
+        return ChildProcess.Start("bash", ["-euo", "pipefail", "-c", commands + more], _variables, _folder.Path);
+    }
+
+    private async Task<string> RunAsync(string block, string more = "")
+    {
+        using var shell = Start(block, more);
+        await shell.WaitForExitAsync(TimeSpan.FromMinutes(2));
+        shell.ExitCode.Should().Be(0, shell.Errors);
+        return shell.Output;
+    }
+
+    [GeneratedRegex(@"^```sh ?([^\n]*)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
+    private static partial Regex Fence();
+}

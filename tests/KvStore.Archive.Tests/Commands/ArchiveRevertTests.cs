@@ -1,0 +1,103 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>The member takes at most 20 operations in a transaction.</summary>
+public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<ArchivingMember>
+{
+    [Fact]
+    public async Task Revert_BringsBackTheKeysOfItsPrefixes_AndSaysWhatItLeaves()
+    {
+        var (alive, gone) = (await GrantAsync(), await GrantAsync());
+        await RunAsync("put a/z old", "put a/deleted old", "put a/same old", $"put b,c/leased old --lease {alive}", $"put a/expired old --lease {gone}", "put b/other old");
+        var time = ArchiveTimes.Text(DateTime.UtcNow);
+        await RunAsync("put a/z new", "del a/deleted", "put a/same old", "del b,c/leased", $"lease revoke {gone}", "put a/newer new", "del b/other");
+        var revision = (await Until.ArchivedAsync(member.Client)).Revision;
+        string[] revert = ["archive", "revert", member.Url, "--prefix", "a/", "--prefix", "b,c/", "--prefix", "a/d", "--to-time", time];
+
+        var dry = await member.CtlAsync([.. revert, "--dry-run"]);
+        dry.Output.Should().Be("change \"a/z\"\ncreate \"a/deleted\"\ncreate \"b,c/leased\"\nskip \"a/expired\" (its lease is gone)\nkeep \"a/newer\" (newer)\n");
+        dry.Errors.Should().Match("would revert to *: 2 created, 1 changed, 0 deleted\nnewer keys that stay: 1;*lease is gone: 1;*");
+        (await member.Client.Maintenance.StatusAsync()).Header.Revision.Should().Be(revision);
+
+        await member.SucceedAsync(revert);
+        (await member.SucceedAsync("get", "a/", "c")).Should().Be("a/deleted\nold\na/newer\nnew\na/same\nold\na/z\nold\nb,c/leased\nold\n");
+        (await member.SucceedAsync("lease", "timetolive", alive, "--keys")).Should().Contain("[b,c/leased]");
+
+        (await member.SucceedAsync([.. revert, "--delete-newer", "--without-lease"])).Should()
+            .Be("create \"a/expired\" (without its lease, which is gone)\ndelete \"a/newer\"\n");
+        (await member.SucceedAsync([.. revert, "--delete-newer", "--without-lease"])).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task KeyChangedMeanwhile_EndsTheRevert_WhichSaysHowFarItGot_AndCanBeRunAgain()
+    {
+        for (var i = 0; i < 150; i++)
+            await member.Client.Kv.PutAsync($"many/{i:d3}", "old");
+        var revision = (await member.Client.Maintenance.StatusAsync()).Header.Revision.ToString(CultureInfo.InvariantCulture);
+        await RunAsync("del --prefix many/");
+        await Until.ArchivedAsync(member.Client);
+        using var output = new InterferingOutput(() => member.Client.Kv.PutAsync("many/040", "theirs").GetAwaiter().GetResult());
+
+        var first = await member.CtlAsync(output, "archive", "revert", member.Url, "--prefix", "many/", "--to-revision", revision);
+
+        first.ExitCode.Should().Be(1);
+        first.Errors.Should().Match("Error: \"many/040\" was changed by somebody else meanwhile; reverted 32 of 150 keys; to go on, run the command again with --to-index *");
+        (await member.SucceedAsync("get", "many/040", "--print-value-only")).Should().Be("theirs\n");
+        string[] again = ["archive", "revert", member.Url, "--prefix", "many/", "--to-index", first.Errors.Trim().Split(' ')[^1]];
+        (await member.SucceedAsync(again)).Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().HaveCount(118);
+        (await member.SucceedAsync(again)).Should().BeEmpty();
+    }
+
+    [Theory]
+    [InlineData("needs --prefix", "--to-time", "now")]
+    [InlineData("needs --to-time, --to-revision or --to-index", "--prefix", "")]
+    public async Task Revert_GuessesNeitherKeysNorMoment(string message, params string[] flags)
+    {
+        var result = await member.CtlAsync(["archive", "revert", member.Url, .. flags]);
+
+        result.ExitCode.Should().Be(128);
+        result.Errors.Should().Contain(message);
+    }
+
+    [Fact]
+    public async Task GetAndLog_AnswerFromTheArchive()
+    {
+        var from = ArchiveTimes.Text(DateTime.UtcNow);
+        await RunAsync("put seen/a 1", "put unseen 1", "put seen/b 1");
+        var middle = ArchiveTimes.Text(DateTime.UtcNow);
+        await RunAsync("put seen/a 22", "del seen/b", "limit set seen/ --keys 5", "role add reader");
+        await Until.TrueAsync("the role is archived", async () => (await member.SucceedAsync("archive", "log", member.Url)).Contains("reader", StringComparison.Ordinal));
+
+        (await member.SucceedAsync("archive", "get", member.Url, "seen/a", "--at", middle)).Should().Be("seen/a\n1\n");
+        (await member.SucceedAsync("archive", "get", member.Url, "seen/", "--prefix", "--at", middle)).Should().Be("seen/a\n1\nseen/b\n1\n");
+        (await member.SucceedAsync("archive", "get", member.Url, "seen/", "--prefix", "--print-value-only")).Should().Be("22\n");
+        (await member.SucceedAsync("archive", "log", member.Url, "--prefix", "seen/", "--from", from, "--to", middle)).Should()
+            .MatchRegex("^20\\S+Z revision \\d+ index \\d+ user - PUT \"seen/a\" \\(1 B\\)\n.* PUT \"seen/b\" \\(1 B\\)\n$");
+        var lines = (await member.SucceedAsync("archive", "log", member.Url, "--from", middle, "-w", "json")).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        lines.Select(line => (string?)JsonNode.Parse(line)!["action"]).Should().Equal("PUT", "DELETE", "LIMIT-SET", "ROLE-SET");
+        ((string?)JsonNode.Parse(lines[0])!["value"]).Should().Be(Convert.ToBase64String("22"u8));
+        (await member.CtlAsync("archive", "list", member.Url + "-other")).Should().Be(new ProcessResult(1, "", $"Error: {member.Url}-other has no archive\n"));
+    }
+
+    private async Task<string> GrantAsync() => (await member.SucceedAsync("lease", "grant", "600")).Split(' ')[1];
+
+    private async Task RunAsync(params string[] commands)
+    {
+        foreach (var command in commands)
+            await member.SucceedAsync(command.Split(' '));
+    }
+
+    /// <summary>Acts when the first transaction is reported.</summary>
+    private sealed class InterferingOutput(Action act) : StringWriter(CultureInfo.InvariantCulture)
+    {
+        public override void Write(string? value)
+        {
+            if (GetStringBuilder().Length == 0)
+                act();
+            base.Write(value);
+        }
+    }
+}

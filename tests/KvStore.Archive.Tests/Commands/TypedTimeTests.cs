@@ -1,0 +1,48 @@
+using KvStore.Ctl;
+
+namespace KvStore.Archive.Tests;
+
+public sealed class TypedTimeTests
+{
+    private static readonly DateTime Now = new(2026, 3, 1, 12, 0, 0, DateTimeKind.Utc);
+
+    [Theory]
+    [InlineData("2026-03-01T10:01:30Z", "03-01T10:01:30.000000")]
+    [InlineData("2026-03-01T10:01:30.123456789Z", "03-01T10:01:30.123456")]
+    [InlineData("2026-03-01T11:01:30,5+01:00", "03-01T10:01:30.500000")]
+    [InlineData("2026-03-01 11:01 +0100", "03-01T10:01:00.000000")]
+    [InlineData("2026-03-01 04:31 -05:30", "03-01T10:01:00.000000")]
+    [InlineData(" 2026-03-01 10:01 utc ", "03-01T10:01:00.000000")]
+    [InlineData("today 11:01 Europe/Berlin", "03-01T10:01:00.000000")]
+    [InlineData("yesterday 23:00Z", "02-28T23:00:00.000000")]
+    [InlineData("10:01 UTC", "03-01T10:01:00.000000")]
+    [InlineData("23:00 UTC", "02-28T23:00:00.000000")]
+    [InlineData("Sun Mar  1 10:01:30 UTC 2026", "03-01T10:01:30.000000")]
+    [InlineData("@1772359290.5", "03-01T10:01:30.500000")]
+    [InlineData("10m ago", "03-01T11:50:00.000000")]
+    [InlineData("1h30m ago", "03-01T10:30:00.000000")]
+    [InlineData("1 day 2 hours ago", "02-28T10:00:00.000000")]
+    [InlineData("now", "03-01T12:00:00.000000")]
+    public void Time_IsRead(string text, string expected) =>
+        ArchiveTimes.Text(TypedTime.Parse(text, Now, static () => Now.AddHours(-20))).Should().Be($"2026-{expected}Z");
+
+    [Theory]
+    [InlineData("2026-03-01 10:01", "it is ambiguous without a zone*")]
+    [InlineData("10:01", "it is ambiguous without a zone*")]
+    [InlineData("10:01Z", "it is ambiguous without a day*")]
+    [InlineData("2026-03-01 10:01 CST", "the zone CST is ambiguous*")]
+    [InlineData("2026-03-01 10:01 Europe/Nowhere", "the zone Europe/Nowhere is*")]
+    [InlineData("2025-10-26 02:30 Europe/Berlin", "it is ambiguous, because the clocks were set back*")]
+    [InlineData("2026-03-29 02:30 Europe/Berlin", "there is no such time*")]
+    [InlineData("2026-02-30 10:01Z", "there is no such time*")]
+    [InlineData("2026-03-01 24:01Z", "there is no such time*")]
+    [InlineData("2026-03-01 10:01 +99", "there is no such time*")]
+    [InlineData("99999999999999999999w ago", "there is no such time*")]
+    [InlineData("1 month ago", "the unit month is unknown*")]
+    [InlineData("2026-03-01", "write it like*")]
+    [InlineData("01/03/2026 10:01Z", "write it like*")]
+    [InlineData("10m", "write it like*")]
+    [InlineData("", "write it like*")]
+    public void AmbiguousOrInvalidTime_IsRefused(string text, string message) =>
+        Invoking(() => TypedTime.Parse(text, Now, static () => Now.AddDays(-7))).Should().Throw<FormatException>().WithMessage(message);
+}

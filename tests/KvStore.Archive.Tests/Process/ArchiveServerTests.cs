@@ -1,0 +1,82 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+public sealed class ArchiveServerTests
+{
+    [Fact]
+    public async Task StopAndForcedRestart_LoseNothing_AndTheNewHistoryNamesTheOld()
+    {
+        await using var member = new ArchivingMember { Flags = ["--archive-retention", "8760h", "--memory-bytes", "134217728"] };
+        await member.InitializeAsync();
+        member.Server.Process.Errors.Should().Contain("\"retention\":\"8760h", "it is longer than a timer can wait").And.Contain("\"queue-bytes\":4194304");
+        var old = await Until.ArchivedAsync(member.Client);
+        await member.SucceedAsync("put", "key", "first");
+        await Until.ArchivedAsync(member.Client);
+        await member.SucceedAsync("put", "key", "last");
+        // A member that never starts, so that there is one to remove.
+        await member.SucceedAsync("member", "add", "other", "--learner", "--peer-urls", $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        await member.Server.TerminateAsync();
+        (await member.SucceedAsync("archive", "get", member.Url, "key")).Should().Be("key\nlast\n");
+
+        var (_, client) = await member.StartAsync(member.Server.With("--force-new-cluster"));
+
+        (await Until.ArchivedAsync(client)).History.Should().NotBe(old.History);
+        (await member.SucceedAsync("archive", "list", member.Url)).Should().Contain($"continues history {old.History} from revision 3");
+    }
+
+    /// <summary>The server first quotes the request and the secret in an error, and then answers no more.</summary>
+    [Fact]
+    public async Task StoreThatFailsAndHangs_DelaysNoWriteAndNoStop_AndCredentialsStayOutOfTheLog()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        await using var owner = new ArchivingMember();
+        var variables = Minio.Variables;
+        variables["AWS_SESSION_TOKEN"] = "test-session-token";
+        variables["AWS_ENDPOINT_URL"] = $"http://{listener.LocalEndpoint}";
+        var (server, client) = await owner.StartAsync(owner.NewMember("data", "--archive-url", "s3://bucket/prefix", "--log-level", "debug").In(variables));
+        using (var connection = await listener.AcceptTcpClientAsync())
+        {
+            var request = new StringBuilder();
+            using var reader = new StreamReader(connection.GetStream(), leaveOpen: true);
+            while (await reader.ReadLineAsync() is { Length: > 0 } line)
+                request.Append(line).Append(' ');
+            request.ToString().Should().StartWith("GET /bucket").And.Contain(Minio.User);
+            var error = $"<Error><Code>AccessDenied</Code><Message>refused {WebUtility.HtmlEncode(request.ToString())} {Minio.Password}</Message></Error>";
+            await connection.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: {error.Length}\r\n\r\n{error}"));
+        }
+
+        using var unanswered = await listener.AcceptTcpClientAsync();
+        await client.Kv.PutAsync("key", "value");
+        var status = (await client.Maintenance.StatusAsync()).Archive;
+        await server.TerminateAsync();
+
+        status.Problem.Should().Contain("refused GET");
+        status.LagMs.Should().BePositive();
+        server.Process.ExitCode.Should().Be(0);
+        server.Process.Errors.Should().Contain("cannot write the archive").And.Contain("stopped before the archive was known to have");
+        (server.Process.Errors + status.Problem).Should().NotContainAny(Minio.User, Minio.Password, "test-session-token");
+    }
+
+    [Theory]
+    [InlineData("invalid --archive-url: credentials do not belong into the URL", "--archive-url", "s3://key:hush@bucket")]
+    [InlineData("--archive-key-file has no effect without --archive-url", "--archive-key-file", "/dev/null")]
+    [InlineData("--archive-retention has no effect without --archive-url", "--archive-retention", "1h")]
+    [InlineData("it has no key", "--archive-url", "file:///nonexistent", "--archive-key-file", "/dev/null")]
+    [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "-1h")]
+    [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "7")]
+    public async Task InvalidFlags_AreRefused(string message, params string[] flags)
+    {
+        using var folder = new TestFolder();
+        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), flags);
+
+        var result = await ChildProcess.RunAsync(Checkout.Server, member.Arguments);
+
+        result.ExitCode.Should().NotBe(0);
+        (result.Output + result.Errors).Should().Contain(message).And.NotContain("hush");
+    }
+}

@@ -1,0 +1,118 @@
+using KvStore.Archive.Stores;
+using KvStore.Platform;
+using KvStore.Simulation;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Files, a real S3 server and the simulator's store keep the same contract.</summary>
+public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisposable
+{
+    private readonly TestFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Theory]
+    [InlineData("memory")]
+    [InlineData("files")]
+    [InlineData("s3")]
+    [InlineData("s3 without conditions")]
+    public void Objects_AreCreatedOnce_ListedInOrder_AndDeleted(string kind)
+    {
+        var store = Open(kind);
+        store.ListFolders().Should().BeEmpty();
+        store.List("h/changes", "").Should().BeEmpty();
+        store.Read("h/changes/1").Should().BeNull();
+
+        foreach (var name in new[] { "h/changes/2", "h/changes/1", "h/changes/3", "h/changes2/1", "g/history" })
+            store.TryCreate(name, new byte[] { 1, 2 }).Should().BeTrue();
+        store.TryCreate("h/changes/1", new byte[] { 3 }).Should().BeFalse();
+
+        store.Read("h/changes/1").Should().Equal(1, 2);
+        store.ListFolders().Should().BeEquivalentTo("g", "h");
+        store.List("h/changes", "h/changes/1").Should().Equal(new ListedObject("h/changes/2", 2), new ListedObject("h/changes/3", 2));
+        store.Delete("h/changes/2");
+        store.Delete("h/changes/2");
+        store.List("h/changes", "").Select(listed => listed.Name).Should().Equal("h/changes/1", "h/changes/3");
+    }
+
+    [Theory]
+    [InlineData("files")]
+    [InlineData("s3")]
+    public async Task RacingUploads_HaveOneWinner(string kind)
+    {
+        var store = Open(kind, "race");
+        for (var round = 0; round < 20; round++)
+        {
+            var name = $"h/changes/{round}";
+            using var start = new Barrier(4);
+            var won = await Task.WhenAll(Enumerable.Range(0, 4).Select(rival => Task.Factory.StartNew(
+                () =>
+                {
+                    start.SignalAndWait();
+                    return store.TryCreate(name, new[] { (byte)rival });
+                },
+                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+
+            won.Count(isWinner => isWinner).Should().Be(1);
+            store.Read(name).Should().Equal((byte)Array.IndexOf(won, true));
+        }
+    }
+
+    [Fact]
+    public void S3_ListsMoreThanOnePage()
+    {
+        using var store = Minio.Open(minio.Url("pages"));
+        store.PageNames = 3;
+        var names = Enumerable.Range(0, 12).Select(number => $"h/changes/{number:d4}").ToList();
+        names.ForEach(name => store.TryCreate(name, new byte[1]));
+
+        store.List("h/changes", names[1]).Select(listed => listed.Name).Should().Equal(names[2..]);
+    }
+
+    [Fact]
+    public void S3_MissingBucketOrWrongSecret_IsAFailure_NotAMissingObject()
+    {
+        using var missing = Minio.Open(minio.Url("p", bucket: "missing"));
+        using var denied = Minio.Open(minio.Url("p"), password: "wrong");
+
+        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: *bucket does not exist*");
+        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: *signature*");
+    }
+
+    [Fact]
+    public void Files_ArePrivate_AndWhatACrashLeftIsRemoved()
+    {
+        Directory.CreateDirectory(_folder.Combine("a/h/unfinished"));
+        File.WriteAllText(_folder.Combine("a/h/unfinished/old"), "");
+        File.SetLastWriteTimeUtc(_folder.Combine("a/h/unfinished/old"), DateTime.UtcNow.AddDays(-1));
+
+        Open("files").TryCreate("h/changes/1", new byte[1]);
+
+        Directory.GetFiles(_folder.Combine("a/h/unfinished")).Should().BeEmpty();
+        new FileInfo(_folder.Combine("a/h/changes/1")).UnixFileMode.Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+    }
+
+    [Theory]
+    [InlineData("/var/archive", "expected file:///PATH*")]
+    [InlineData("file://relative", "expected file:///PATH*")]
+    [InlineData("file:///a?secret", "a file URL has only a path")]
+    [InlineData("s3://", "the name of a bucket*")]
+    [InlineData("s3:///prefix", "the name of a bucket*")]
+    [InlineData("s3://host:9000/bucket", "the name of a bucket*")]
+    [InlineData("s3://key:se/cret@bucket/p", "credentials do not belong*")]
+    [InlineData("s3://bucket/p?endpoint=http://key:secret%40host", "credentials do not belong*")]
+    [InlineData("s3://bucket/a/../b", "the prefix must not*")]
+    [InlineData("s3://bucket/p?password=secret", "the options are*")]
+    [InlineData("s3://bucket/p?endpoint=host:9000", "the options are*")]
+    public void InvalidUrl_IsRefusedWithoutRepeatingIt(string url, string message) =>
+        Invoking(() => ArchiveUrl.Parse(url)).Should().Throw<FormatException>().WithMessage(message).Which.Message.Should().NotContain("cret");
+
+    private IArchiveStore Open(string kind, string prefix = "contract") => kind switch
+    {
+        "memory" => new MemoryArchiveStore(),
+        "files" => ArchiveUrl.Parse($"file://{_folder.Path}/a/").Open(),
+        "s3" => Minio.Open(minio.Url($"{prefix}/a b/")),
+        _ => Minio.Open(minio.Url("unconditional") + "&conditional-writes=false"),
+    };
+}

@@ -1,0 +1,117 @@
+using Google.Protobuf;
+using KvStore.Node.Tests;
+using KvStore.Primitives;
+using KvStore.Simulation;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Simulated members with an archive in memory. The times are those of production unless a test shortens them.</summary>
+internal sealed class ArchivedCluster
+{
+    public const ulong DefaultHistory = 0xA1;
+
+    public static readonly ArchiveOptions Usual = new() { QueueBytes = 64 << 10, Retention = TimeSpan.Zero };
+
+    /// <summary>Upkeep in seconds instead of minutes.</summary>
+    public static readonly ArchiveOptions Hurried = Usual with
+    {
+        UpkeepInterval = TimeSpan.FromSeconds(2),
+        DeletionGrace = TimeSpan.FromSeconds(3),
+        RestoreGrace = TimeSpan.FromSeconds(1),
+    };
+
+    private readonly Dictionary<TestMember, SimulatedArchiver> _archivers = [];
+    private readonly Dictionary<TestMember, FaultyArchiveStore> _ways = [];
+    private readonly ulong _history;
+    private int _puts;
+
+    public ArchivedCluster(
+        int members, ArchiveOptions? options = null, ArchiveKeys? keys = null, ulong seed = 1, MemoryArchiveStore? store = null, ulong history = DefaultHistory)
+    {
+        (Keys, Store, _history) = (keys ?? ArchiveKeys.None, store ?? new(), history);
+        Cluster = TestCluster.Founded(members, seed);
+        foreach (var member in Cluster.Members)
+        {
+            _ways[member] = new FaultyArchiveStore(Cluster.World, Store);
+            member.BeforeStart = (platform, node) =>
+                (platform with { Changes = _archivers[member] = new SimulatedArchiver(member.Process, options ?? Usual, history) }, node);
+            Start(member);
+        }
+
+        Cluster.Leader();
+    }
+
+    public TestCluster Cluster { get; }
+
+    public MemoryArchiveStore Store { get; }
+
+    /// <summary>The content of all members' key files.</summary>
+    public ArchiveKeys Keys { get; set; }
+
+    public TestMember Leader => Cluster.Leader();
+
+    public DateTime Time => SimulatedArchiver.Epoch + new TimeSpan(Cluster.World.Now.Ticks);
+
+    public string State => Of(Leader).State(Leader.Node!);
+
+    public bool IsStoreDown
+    {
+        set => _ways.Values.ToList().ForEach(way => way.IsDown = value);
+    }
+
+    public static ArchiveKeys KeysOf(params char[] digits) => ArchiveKeys.Parse(string.Join('\n', digits.Select(static digit => new string(digit, 64))));
+
+    public SimulatedArchiver Of(TestMember member) => _archivers[member];
+
+    public ArchiveHealth Health(TestMember member) => Of(member).Archiver!.Health;
+
+    public void Start(TestMember member)
+    {
+        member.Start();
+        Of(member).Start(member.Node!, _ways[member], () => Keys);
+    }
+
+    public void Run(double seconds) => Cluster.Run(TimeSpan.FromSeconds(seconds));
+
+    public Reply Do(CommandKind kind, IMessage request) => Cluster.AwaitOk(Leader, Leader.Propose(kind, request.ToByteArray()));
+
+    public Revision Put(string? key = null, string value = "value") => Cluster.AwaitOk(Leader, Leader.Put(key ?? $"key{++_puts % 7}", value)).Revision;
+
+    /// <summary>Puts four keys a second. Returns the state after each.</summary>
+    public List<(Revision Revision, DateTime Time, string State)> Write(double seconds, int valueBytes = 10)
+    {
+        var states = new List<(Revision, DateTime, string)>();
+        for (var i = 0; i < 4 * seconds; i++)
+        {
+            states.Add((Put(value: new string('v', valueBytes)), Time, State));
+            Run(0.25);
+        }
+
+        return states;
+    }
+
+    public ArchivedCluster UntilArchived()
+    {
+        Cluster.Until(() => Cluster.Alive.Any(member => Health(member) is { IsWriter: true, Problem: null } && !Of(member).Archiver!.HasUnarchivedChanges), "an archive");
+        return this;
+    }
+
+    public T Read<T>(Func<ArchiveReader, T> read, ArchiveKeys? keys = null)
+    {
+        using var reader = new ArchiveReader(Store, _history, keys ?? Keys);
+        return read(reader);
+    }
+
+    public string Restore(ArchiveMoment? moment = null, ArchiveKeys? keys = null) =>
+        Read(reader => StateText.Of(ArchiveReplay.To(reader, moment ?? ArchiveMoment.Latest)), keys);
+
+    public List<ArchiveSpan> Spans() => Read(ArchiveSpans.Of);
+
+    public void ShouldBeWholeAndCurrent()
+    {
+        Restore().Should().Be(State);
+        Spans().Should().ContainSingle();
+        Read(ArchiveVerification.Of).Faults.Should().BeEmpty();
+    }
+}

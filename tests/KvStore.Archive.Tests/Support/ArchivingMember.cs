@@ -1,0 +1,99 @@
+using System.Text;
+using KvStore.Client;
+using KvStore.Ctl;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>A real member with an archive of files, and kvctl in the test's own process.</summary>
+public sealed class ArchivingMember : IAsyncLifetime
+{
+    private readonly List<IDisposable> _owned = [];
+
+    public TestFolder Folder { get; } = new();
+
+    public string Url => "file://" + Folder.Combine("archive");
+
+    public ServerProcess Server { get; private set; } = null!;
+
+    public KvClient Client { get; private set; } = null!;
+
+    /// <summary>Further flags of the member.</summary>
+    public string[] Flags { get; init; } = ["--max-txn-ops", "20"];
+
+    public static KvClientOptions OptionsFor(ServerProcess member) =>
+        new() { Endpoints = ["http://" + member.Endpoint], CallTimeout = TimeSpan.FromSeconds(60), ConnectTimeout = TimeSpan.FromSeconds(60) };
+
+    public async ValueTask InitializeAsync()
+    {
+        (Server, Client) = await StartAsync(NewMember("data", ["--archive-url", Url, .. Flags]));
+        await Until.ArchivedAsync(Client);
+    }
+
+    public ServerProcess NewMember(string directory, params string[] flags) => ServerProcess.OneMember(Checkout.Server, Folder.Combine(directory), flags);
+
+    public async Task<(ServerProcess Server, KvClient Client)> StartAsync(ServerProcess member)
+    {
+        var client = new KvClient(OptionsFor(member));
+        _owned.AddRange([client, member]);
+        member.Start();
+        await member.UntilReadyAsync();
+        return (member, client);
+    }
+
+    /// <summary>The flags with which a restore makes the directory of a member.</summary>
+    public static string[] RestoreFlags(ServerProcess member) =>
+    [
+        .. new[] { "--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls" }
+            .SelectMany(flag => new[] { flag, member.Arguments[member.Arguments.ToList().IndexOf(flag) + 1] }),
+    ];
+
+    public Task<ProcessResult> CtlAsync(params string[] words) => CtlAsync(new StringWriter(), words);
+
+    public async Task<ProcessResult> CtlAsync(StringWriter output, params string[] words)
+    {
+        using var errors = new StringWriter();
+        var environment = new CtlEnvironment
+        {
+            Input = TextReader.Null,
+            Output = output,
+            Errors = errors,
+            HasTerminal = false,
+            Variables = new Dictionary<string, string> { ["KVCTL_ENDPOINTS"] = Server.Endpoint, ["KVCTL_COMMAND_TIMEOUT"] = "60s", ["KVCTL_DIAL_TIMEOUT"] = "60s" },
+            AskPassword = static _ => "",
+        };
+        var code = await Ctl.Program.RunAsync([.. words.Select(GoText.Of)], environment, CancellationToken.None);
+        return new ProcessResult((int)code, Shown(output), Shown(errors));
+    }
+
+    /// <summary>The standard output of a command that must succeed.</summary>
+    public async Task<string> SucceedAsync(params string[] words)
+    {
+        var result = await CtlAsync(words);
+        result.ExitCode.Should().Be(0, result.ToString());
+        return result.Output;
+    }
+
+    /// <summary>A copy of the archive, which a test may damage.</summary>
+    public string CopyArchive(string name)
+    {
+        var (from, to) = (Folder.Combine("archive"), Folder.Combine(name));
+        foreach (var file in Directory.GetFiles(from, "*", SearchOption.AllDirectories).Where(static file => !file.Contains("/unfinished/", StringComparison.Ordinal)))
+        {
+            var copy = Path.Combine(to, Path.GetRelativePath(from, file));
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(file, copy);
+        }
+
+        return to;
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _owned.ForEach(static owned => owned.Dispose());
+        Folder.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    private static string Shown(StringWriter written) => Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(written.ToString()));
+}

@@ -1,0 +1,78 @@
+using System.Globalization;
+using System.Net;
+using Amazon.Runtime;
+using KvStore.Archive.Stores;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>A real S3 server on loopback, with one bucket. Its clients get explicit keys and its endpoint, so the SDK asks no other address.</summary>
+public sealed class Minio : IAsyncLifetime
+{
+    public const string User = "test-access-key";
+    public const string Password = "test-secret-key";
+
+    private readonly TestFolder _folder = new();
+    private readonly string _address = string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}");
+    private ChildProcess? _server;
+
+    /// <summary>For programs that use the SDK.</summary>
+    public static Dictionary<string, string> Variables => new()
+    {
+        ["AWS_ACCESS_KEY_ID"] = User,
+        ["AWS_SECRET_ACCESS_KEY"] = Password,
+        ["AWS_REGION"] = "us-east-1",
+        ["AWS_EC2_METADATA_DISABLED"] = "true",
+        ["AWS_CONFIG_FILE"] = "/nonexistent",
+        ["AWS_SHARED_CREDENTIALS_FILE"] = "/nonexistent",
+    };
+
+    public string Url(string prefix, string bucket = "bucket")
+    {
+        Assert.SkipWhen(_server is null, $"{Checkout.Minio} is missing: './build.sh test' brings it if micromamba is installed");
+        return $"s3://{bucket}/{prefix}?endpoint=http://{_address}&region=us-east-1";
+    }
+
+    internal static S3ArchiveStore Open(string url, string password = Password) =>
+        new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password));
+
+    public async ValueTask InitializeAsync()
+    {
+        if (!File.Exists(Checkout.Minio))
+            return;
+        // A folder of its data directory is a bucket.
+        Directory.CreateDirectory(_folder.Combine("data/bucket"));
+        _server = ChildProcess.Start(
+            Checkout.Minio,
+            ["server", _folder.Combine("data"), "--address", _address, "--certs-dir", _folder.Combine("certs"), "--quiet"],
+            new Dictionary<string, string>
+            {
+                ["MINIO_ROOT_USER"] = User,
+                ["MINIO_ROOT_PASSWORD"] = Password,
+                ["MINIO_BROWSER"] = "off",
+                // Otherwise it asks its makers for a newer release.
+                ["MINIO_UPDATE"] = "off",
+                ["HOME"] = _folder.Path,
+            });
+        using var http = new HttpClient();
+        await Until.TrueAsync("MinIO is ready", async () =>
+        {
+            _server.HasExited.Should().BeFalse(_server.Output + _server.Errors);
+            try
+            {
+                return (await http.GetAsync(new Uri($"http://{_address}/minio/health/cluster"))).StatusCode == HttpStatusCode.OK;
+            }
+            catch (HttpRequestException)
+            {
+                return false;
+            }
+        });
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _server?.Dispose();
+        _folder.Dispose();
+        return ValueTask.CompletedTask;
+    }
+}

@@ -1,0 +1,247 @@
+using System.Text;
+using Google.Protobuf;
+using KvStore.Primitives;
+using KvStore.Protocol.Commands;
+using KvStore.Protocol.Etcd;
+using KvStore.Simulation;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive.Tests;
+
+public sealed class ArchiveWriterTests
+{
+    [Fact]
+    public void EveryChange_IsArchivedWithinASecond_InAboutTwoUploadsASecond_WithoutListings()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Run(1);
+        var (writes, listings) = (archive.Store.Writes, archive.Store.Listings);
+        var times = new List<(Revision Revision, DateTime Time)>();
+        for (var i = 0; i < 200; i++)
+        {
+            times.Add((archive.Put(), archive.Time));
+            archive.Run(0.05);
+            var due = times.FindLast(put => put.Time <= archive.Time.AddSeconds(-0.6)).Revision;
+            archive.Health(archive.Leader).End!.Value.Revision.Should().BeGreaterThanOrEqualTo(due);
+        }
+
+        (archive.Store.Writes - writes).Should().BeInRange(18, 24);
+        archive.Store.Listings.Should().Be(listings);
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void IdleCluster_WritesNothing_AlsoAfterEntriesWithoutEffectAndARestart()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(5) });
+        archive.Write(2);
+        archive.Run(30);
+        var (member, objects) = (archive.Leader, archive.Store.Names(""));
+
+        archive.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("missing") });
+        var writes = archive.Store.Writes;
+        archive.Run(120);
+        archive.Store.Writes.Should().Be(writes);
+
+        member.Traced.Should().Contain(traced => traced.Kind == TraceKind.StoreFlushed && traced.A == member.Status.AppliedIndex.Value);
+        member.Kill();
+        archive.Start(member);
+        archive.Run(30);
+        archive.Store.Names("").Should().Equal(objects);
+        archive.Put();
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void LeaderDies_TheNextGoesOnAtTheEnd_AndTimesNeverFall()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        var old = archive.Leader;
+        archive.Of(old).ClockError = TimeSpan.FromMinutes(1);
+        archive.Write(1);
+        archive.Put();
+        old.Kill();
+        archive.Write(1);
+
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+        var changes = archive.Read(reader => reader.ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { }).Select(change => change.At).ToList());
+        changes.Select(change => change.Revision.Value).Should().Equal(Enumerable.Range(2, 9).Select(revision => (long)revision));
+        changes.Select(change => change.Time).Should().BeInAscendingOrder();
+    }
+
+    [Fact]
+    public void LeadersArchiveHangs_AFollowerWrites_UntilTheLeaderIsBack()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        var leader = archive.Leader;
+        archive.Write(6);
+        archive.Cluster.Members.Where(member => archive.Health(member).IsWriter).Should().Equal(leader);
+        archive.Cluster.Members.Should().OnlyContain(member => archive.Health(member).Lag < TimeSpan.FromSeconds(1));
+
+        archive.Of(leader).HangsUntil = archive.Cluster.World.Now + TimeSpan.FromSeconds(14);
+        archive.Write(12);
+        archive.Run(1);
+        archive.ShouldBeWholeAndCurrent();
+
+        archive.Write(10);
+        archive.Cluster.Members.Where(member => archive.Health(member).IsWriter).Should().Equal(leader);
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    /// <summary>AR-2: the numbers after the leader's end have been merged and deleted meanwhile, and are free.</summary>
+    [Fact]
+    public void WriterBackAfterALongHang_DoesNotUseDeletedNumbers()
+    {
+        var archive = new ArchivedCluster(3, ArchivedCluster.Hurried).UntilArchived();
+        archive.Write(1);
+        archive.UntilArchived().Of(archive.Leader).HangsUntil = archive.Cluster.World.Now + TimeSpan.FromSeconds(25);
+        var next = ArchiveNames.OfSegment(ArchivedCluster.DefaultHistory, archive.Read(reader => reader.Catalog.LastNumber) + 1);
+        archive.Write(24);
+        archive.Store.Objects.Should().NotContainKey(next);
+
+        archive.Write(2);
+        archive.Store.Objects.Should().NotContainKey(next);
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void StoreIsDown_TheLagGrows_AndNothingIsLost()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        archive.IsStoreDown = true;
+        archive.Write(20);
+
+        archive.Health(archive.Leader).Lag.TotalSeconds.Should().BeInRange(20, 21);
+        archive.Cluster.Members.Select(archive.Health).Should().OnlyContain(health => health.Lag.TotalSeconds > 14 && health.Problem == "the store does not answer");
+
+        archive.IsStoreDown = false;
+        archive.Run(6);
+        archive.ShouldBeWholeAndCurrent();
+        archive.Cluster.Members.Select(archive.Health).Should().OnlyContain(health => health.Lag == TimeSpan.Zero && health.Problem == null && health.Gaps == 0);
+    }
+
+    [Fact]
+    public void OutageLongerThanTheQueue_KeepsTheOldestChanges_ThenLeavesAGapAndWritesABase()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.IsStoreDown = true;
+        var states = archive.Write(25, valueBytes: 1000);
+        archive.IsStoreDown = false;
+        archive.Run(3);
+
+        archive.Health(archive.Leader).Should().BeEquivalentTo(new { Gaps = 1, Lag = TimeSpan.Zero, Problem = default(string) });
+        archive.Spans().Should().HaveCount(2);
+        archive.Restore().Should().Be(archive.State);
+        archive.Restore(new ArchiveMoment.AtRevision(states[50].Revision)).Should().Be(states[50].State);
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(states[90].Time))).Should().Throw<ArchiveException>()
+            .WithMessage($"* is in a gap; the archive has the moments {archive.Spans()[0]}, and {archive.Spans()[1]}");
+        archive.Read(ArchiveVerification.Of).Faults.Should().BeEmpty();
+
+        archive.Store.Delete(archive.Store.Names("/bases/")[1]);
+        Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage("the latest change is after a gap, and a base for it is missing in */bases;*");
+    }
+
+    [Fact]
+    public void ChangeLargerThanTheQueue_LeavesTheMomentBeforeItRestorable()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Put();
+        var (before, state) = (archive.Put(), archive.State);
+        archive.Put("large", new string('x', 100_000));
+        archive.Run(3);
+
+        archive.Restore(new ArchiveMoment.AtRevision(before)).Should().Be(state);
+        archive.Restore().Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void StoreThatOverwrites_GetsNoChanges()
+    {
+        var archive = new ArchivedCluster(1, store: new MemoryArchiveStore { IsConditional = false });
+        archive.Write(2);
+
+        archive.Health(archive.Leader).Problem.Should().StartWith("the store overwrites objects");
+        archive.Store.Names("/changes/").Should().BeEmpty();
+    }
+
+    /// <summary>A copy of the data directories has the same history ID, and other entries at the same places.</summary>
+    [Fact]
+    public void CopyOfTheCluster_IsRefused_BeforeAndAfterItHasAsManyEntries()
+    {
+        var original = new ArchivedCluster(1).UntilArchived();
+        original.Write(2);
+        var objects = original.UntilArchived().Store.Names("");
+
+        var copy = new ArchivedCluster(1, store: original.Store, seed: 2);
+        copy.Run(1);
+        copy.Health(copy.Leader).Problem.Should().Contain("has changes that this leader lacks");
+        copy.Leader.NextRequest();
+        copy.Write(4);
+
+        copy.Health(copy.Leader).Problem.Should().Contain("has other changes than this member");
+        original.Store.Names("").Should().Equal(objects);
+    }
+
+    [Fact]
+    public void TwoHistoriesAtOneUrl_DoNotMix()
+    {
+        var first = new ArchivedCluster(1);
+        var second = new ArchivedCluster(1, store: first.Store, history: 0xB2);
+        first.Write(1);
+        second.Write(2, valueBytes: 3);
+
+        first.UntilArchived().ShouldBeWholeAndCurrent();
+        second.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void LastSegmentIsDamaged_ANewSpanBegins()
+    {
+        var archive = new ArchivedCluster(1);
+        archive.Write(1);
+        var member = archive.UntilArchived().Leader;
+        member.Kill();
+        archive.Store.Objects[archive.Store.Names("/changes/")[^1]] = [];
+        archive.Start(member);
+        archive.Write(2);
+
+        archive.UntilArchived().Restore().Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void StoppingMember_WritesItsLastChangesAtOnce()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Put();
+        archive.UntilArchived().Put();
+        archive.Restore().Should().NotBe(archive.State);
+
+        archive.Of(archive.Leader).Archiver!.FinishWriting();
+
+        archive.ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void Login_LeavesNothingInTheArchive()
+    {
+        const string Secret = "PrefixOfTheToken";
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Do(CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", HashedPassword = Convert.ToBase64String("hash"u8) });
+        archive.Do(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+        archive.Do(CommandKind.AuthEnable, new AuthEnableRequest());
+        var writes = archive.UntilArchived().Store.Writes;
+
+        archive.Do(CommandKind.Authenticate, new TokenGrant { User = "root", TokenPrefix = Secret });
+        archive.Run(2);
+
+        archive.Store.Writes.Should().Be(writes);
+        archive.Store.Objects.Values.Should().NotContain(content => Encoding.Latin1.GetString(content).Contains(Secret, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void ForcedCluster_NamesItsParent()
+    {
+        new ArchiveLineage(7, 3, new Revision(10)).ContinuedAs(7, new Revision(50)).Should().Be(new ArchiveLineage(7, 3, new Revision(10)));
+        new ArchiveLineage(7, 3, new Revision(10)).ContinuedAs(8, new Revision(50)).Should().Be(new ArchiveLineage(8, 7, new Revision(50)));
+    }
+}

@@ -1,0 +1,197 @@
+using Google.Protobuf;
+using KvStore.Archive;
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol.Auth;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.PrefixLimits;
+using KvStore.StateMachine;
+
+namespace KvStore.Simulation;
+
+/// <summary>
+/// The archive of a <see cref="NodeRun"/>: a faulty store, members whose clocks differ, and restores at random times. Each restored state must
+/// be one that a member had, a moment must stay restorable for the retention, and in the end the archive must have everything.
+/// </summary>
+public sealed class ArchiveRun
+{
+    private const ulong History = 0xA1;
+
+    private static readonly TimeSpan ClockErrorMax = TimeSpan.FromSeconds(1);
+
+    private readonly NodeRun _run;
+    private readonly MemoryArchiveStore _store = new();
+    private readonly ArchiveOptions _options;
+    private readonly ArchiveKeys _keys;
+    private readonly int _faultPercent;
+    private readonly SortedDictionary<MemberId, (SimulatedArchiver Archiver, FaultyArchiveStore Store)> _members = [];
+    private readonly SortedList<LogIndex, string> _states = [];
+    private readonly List<(LogIndex Index, DateTime Time)> _restored = [];
+    private readonly Prng _sampling;
+    private Instant _downUntil;
+
+    internal ArchiveRun(NodeRun run)
+    {
+        _run = run;
+        var chance = run.World.Chance;
+        _sampling = chance.Fork();
+        _faultPercent = (int)chance.Between(0, 30);
+        _keys = chance.Chance(1, 2) ? ArchiveKeys.None : ArchiveKeys.Parse(new string('7', 64));
+        _options = new ArchiveOptions
+        {
+            QueueBytes = 1 << (int)chance.Between(14, 18),
+            Retention = TimeSpan.FromSeconds(chance.Chance(1, 3) ? 0 : chance.Between(8, 30)),
+            CheckInterval = TimeSpan.FromSeconds(1),
+            ChecksBeforeGap = 2,
+            UpkeepInterval = TimeSpan.FromSeconds(chance.Between(1, 5)),
+            UpkeepRetryInterval = TimeSpan.FromSeconds(1),
+            DeletionGrace = TimeSpan.FromSeconds(chance.Between(2, 6)),
+            RestoreGrace = 3 * ClockErrorMax,
+            BaseInterval = TimeSpan.FromSeconds(chance.Between(4, 20)),
+            BasePatience = TimeSpan.FromSeconds(5),
+        };
+        Repeat(TimeSpan.FromSeconds(1), Administer);
+        Repeat(TimeSpan.FromSeconds(8), Disturb);
+        Repeat(TimeSpan.FromSeconds(5), () => Compare(moments: 2));
+    }
+
+    private SimulatedWorld World => _run.World;
+
+    /// <summary>The least that a hundred seeds must reach: about a quarter of the average.</summary>
+    public static SeedReport NewReport() => new(Minimums, answeredPerSeed: 300);
+
+    public static IReadOnlyDictionary<string, int> Minimums { get; } = new Dictionary<string, int>
+    {
+        ["fault: upload lost"] = 60,
+        ["fault: answer to upload lost"] = 60,
+        ["fault: upload delayed"] = 60,
+        ["fault: upload repeated"] = 60,
+        ["fault: upload repeated late"] = 60,
+        ["archive: writes because this member leads"] = 120,
+        ["archive: writes because the leader does not write"] = 65,
+        ["archive: Gap"] = 25,
+        ["archive: BaseWritten"] = 125,
+        ["archive: Merged"] = 500,
+        ["archive: Expired"] = 35,
+        ["a restored state was compared"] = 500,
+    };
+
+    internal SimulatedArchiver Observe(SimulatedProcess process)
+    {
+        var archiver = new SimulatedArchiver(process, _options, History) { ClockError = World.Between(-ClockErrorMax, ClockErrorMax) };
+        _members[process.Member] = (archiver, new FaultyArchiveStore(World, _store) { FaultPercent = _run.IsHealed ? 0 : _faultPercent });
+        return archiver;
+    }
+
+    internal void Start(MemberId member, KvNode node) => _members[member].Archiver.Start(node, _members[member].Store, () => _keys);
+
+    internal void OnApplied(MemberId member, KvNode node, LogIndex index)
+    {
+        if (index.Value % 8 == 0 && !_states.ContainsKey(index))
+            _states[index] = _members[member].Archiver.State(node);
+    }
+
+    /// <summary>Call this when the cluster has healed, and its clients have stopped.</summary>
+    internal void Finish()
+    {
+        _run.Must(() => _run.Leader is { } leader && _members[leader.Id].Archiver.Archiver is { HasUnarchivedChanges: false }
+            && _run.Active.Any(member => _members[member.Id].Archiver.Archiver?.Health is { IsWriter: true, Problem: null, Lag.Ticks: 0 })
+            && leader.Node!.Status.AppliedIndex == leader.Node.Status.CommitIndex, "the archive does not catch up");
+        if (World.Failure is not null)
+            return;
+        Compare(moments: 10);
+        Judge(reader =>
+        {
+            if (StateText.Of(ArchiveReplay.To(reader, ArchiveMoment.Latest)) != _members[_run.Leader!.Id].Archiver.State(_run.Leader.Node!))
+                World.Fail("the archive's latest state is not the cluster's");
+            if (ArchiveVerification.Of(reader).Faults is [var fault, ..])
+                World.Fail($"the archive is not intact: {fault}");
+        });
+    }
+
+    private void Repeat(TimeSpan mean, Action act) => World.After(World.Between(mean / 10, 2 * mean), () =>
+    {
+        if (!_run.IsHealed)
+        {
+            act();
+            Repeat(mean, act);
+            return;
+        }
+
+        foreach (var (archiver, store) in _members.Values)
+            (archiver.HangsUntil, store.IsDown, store.FaultPercent) = (default, false, 0);
+    });
+
+    private void Disturb()
+    {
+        var until = World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(12));
+        if (World.Chance.Chance(2, 3) && _members.TryGetValue((_run.Leader ?? _run.AnyMember()).Id, out var leader))
+        {
+            World.Sometimes("fault: archive's threads hang");
+            leader.Archiver.HangsUntil = World.Now + until;
+            return;
+        }
+
+        World.Sometimes("fault: archive's store is down");
+        _downUntil = World.Now + until;
+        foreach (var (_, store) in _members.Values)
+        {
+            store.IsDown = true;
+            World.After(until, () => store.IsDown = World.Now < _downUntil && store.IsDown && !_run.IsHealed);
+        }
+    }
+
+    /// <summary>The run's clients know only keys and leases.</summary>
+    private void Administer()
+    {
+        var name = FormattableString.Invariant($"n{World.Chance.Below(3)}");
+        var prefix = ByteString.CopyFromUtf8(name + "/");
+        (CommandKind Kind, IMessage Request) chosen = World.Chance.Below(8) switch
+        {
+            0 => (CommandKind.UserAdd, new AuthUserAddRequest { Name = name, Options = new UserAddOptions { NoPassword = true } }),
+            1 => (CommandKind.UserDelete, new AuthUserDeleteRequest { Name = name }),
+            2 => (CommandKind.RoleAdd, new AuthRoleAddRequest { Name = name }),
+            3 => (CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = name }),
+            4 => (CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = name, Role = name }),
+            5 => (CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = name, Perm = new Permission { Key = prefix } }),
+            6 => (CommandKind.LimitSetWithByteRate, new LimitSetRequest { Prefix = prefix, Keys = 9, BytesPerSecond = World.Chance.Below(2) << 20 }),
+            _ => (CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = prefix }),
+        };
+        var command = new ByteWriter();
+        CommandWriter.Write(command, RequestId.None, default, chosen.Kind, chosen.Request.ToByteArray());
+        if (_run.AnyMember() is { IsUp: true } member)
+            member.Process!.Run(() => member.Node!.TryPropose(RequestId.None, command.ToArray()));
+    }
+
+    private void Compare(int moments) => Judge(reader =>
+    {
+        var spans = ArchiveSpans.Of(reader);
+        bool IsOffered(LogIndex index) => spans.Exists(span => span.Start.Index <= index && index <= span.End.Index);
+        var oldest = SimulatedArchiver.Epoch + new TimeSpan(World.Now.Ticks) - _options.Retention;
+        if (_restored.Find(moment => (_options.Retention == TimeSpan.Zero || moment.Time >= oldest) && !IsOffered(moment.Index)) is { Index.Value: > 0 } lost)
+            World.Fail($"the archive has lost entry {lost.Index} of {ArchiveTimes.Text(lost.Time)}; it has {string.Join(", ", spans)}");
+        var offered = _states.Keys.Where(IsOffered).ToList();
+        for (var i = 0; i < moments && offered.Count > 0; i++)
+        {
+            var index = offered[_sampling.Below(offered.Count)];
+            var replay = ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(index));
+            if (StateText.Of(replay) is var state && state != _states[index])
+                World.Fail($"entry {index} was restored as {state}, but a member had {_states[index]}");
+            World.Sometimes("a restored state was compared");
+            _restored.Add((index, replay.Reached.Time));
+        }
+    });
+
+    private void Judge(Action<ArchiveReader> judge)
+    {
+        try
+        {
+            using var reader = new ArchiveReader(_store, History, _keys);
+            judge(reader);
+        }
+        catch (ArchiveException fault)
+        {
+            World.Fail($"the archive cannot be read: {fault.Message}");
+        }
+    }
+}

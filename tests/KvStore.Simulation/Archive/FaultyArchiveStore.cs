@@ -1,0 +1,69 @@
+using KvStore.Platform;
+
+namespace KvStore.Simulation;
+
+/// <summary>One member's way to the archive's store. It loses, delays and repeats requests, and loses their answers.</summary>
+public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore store) : IArchiveStore
+{
+    /// <summary>Longer than a run keeps merged segments, so that late uploads find their names free again.</summary>
+    private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(20);
+
+    /// <summary>The share of calls with a fault.</summary>
+    public int FaultPercent { get; set; }
+
+    public bool IsDown { get; set; }
+
+    public bool TryCreate(string name, ReadOnlyMemory<byte> content)
+    {
+        var sent = content.ToArray();
+        return Change("upload", () => store.TryCreate(name, sent));
+    }
+
+    public void Delete(string name) => Change("deletion", () =>
+    {
+        store.Delete(name);
+        return true;
+    });
+
+    public byte[]? Read(string name) => Ask(() => store.Read(name));
+
+    public IReadOnlyList<ListedObject> List(string folder, string after) => Ask(() => store.List(folder, after));
+
+    public IReadOnlyList<string> ListFolders() => Ask(store.ListFolders);
+
+    private bool IsFaulty => FaultPercent > 0 && world.Chance.Chance(FaultPercent, 100);
+
+    private T Ask<T>(Func<T> ask) => IsDown || (IsFaulty && world.Chance.Chance(1, 8)) ? throw new StorageException("the store does not answer") : ask();
+
+    private bool Change(string what, Func<bool> change)
+    {
+        if (IsDown)
+            throw new StorageException("the store does not answer");
+        if (!IsFaulty)
+            return change();
+        switch (world.Chance.Below(5))
+        {
+            case 0:
+                world.Sometimes($"fault: {what} lost");
+                break;
+            case 1:
+                world.Sometimes($"fault: answer to {what} lost");
+                change();
+                break;
+            case 2:
+                world.Sometimes($"fault: {what} delayed");
+                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () => change());
+                break;
+            case 3:
+                world.Sometimes($"fault: {what} repeated");
+                change();
+                return change();
+            default:
+                world.Sometimes($"fault: {what} repeated late");
+                world.After(world.Between(TimeSpan.Zero, DelayMax), () => change());
+                return change();
+        }
+
+        throw new StorageException("the store does not answer");
+    }
+}

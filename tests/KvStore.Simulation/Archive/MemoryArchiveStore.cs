@@ -1,0 +1,51 @@
+using KvStore.Platform;
+
+namespace KvStore.Simulation;
+
+/// <summary>An archive's store that never fails. One thread.</summary>
+public sealed class MemoryArchiveStore : IArchiveStore
+{
+    public SortedDictionary<string, byte[]> Objects { get; init; } = new(StringComparer.Ordinal);
+
+    /// <summary>False: it ignores the condition of an upload, as some real stores do.</summary>
+    public bool IsConditional { get; set; } = true;
+
+    /// <summary>Counts the calls that change something.</summary>
+    public int Writes { get; private set; }
+
+    public int Listings { get; private set; }
+
+    public MemoryArchiveStore Copy() => new() { Objects = new(Objects, StringComparer.Ordinal) };
+
+    public List<string> Names(string part) => [.. Objects.Keys.Where(name => name.Contains(part, StringComparison.Ordinal))];
+
+    public bool TryCreate(string name, ReadOnlyMemory<byte> content)
+    {
+        Writes++;
+        if (IsConditional && Objects.ContainsKey(name))
+            return false;
+        Objects[name] = content.ToArray();
+        return true;
+    }
+
+    public byte[]? Read(string name) => Objects.GetValueOrDefault(name);
+
+    public IReadOnlyList<ListedObject> List(string folder, string after)
+    {
+        Listings++;
+        return
+        [
+            .. from pair in Objects
+               where pair.Key.StartsWith(folder + "/", StringComparison.Ordinal) && string.CompareOrdinal(pair.Key, after) > 0
+               select new ListedObject(pair.Key, pair.Value.Length),
+        ];
+    }
+
+    public IReadOnlyList<string> ListFolders() => [.. Objects.Keys.Select(static name => name.Split('/')[0]).Distinct()];
+
+    public void Delete(string name)
+    {
+        Writes++;
+        Objects.Remove(name);
+    }
+}

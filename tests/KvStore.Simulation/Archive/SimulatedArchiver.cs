@@ -1,0 +1,66 @@
+using KvStore.Archive;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Simulation;
+
+/// <summary>The archive of one process, as the server sets it up. It is the node's observer, and so knows the node's store.</summary>
+public sealed class SimulatedArchiver : IChangeObserver
+{
+    public static readonly DateTime Epoch = new(2026, 3, 1, 10, 0, 0, DateTimeKind.Utc);
+
+    private static readonly TimeSpan CallTimeMax = TimeSpan.FromMilliseconds(20);
+
+    private readonly SimulatedProcess _process;
+    private readonly ChangeFeed _feed;
+    private IOrderedStore? _store;
+
+    public SimulatedArchiver(SimulatedProcess process, ArchiveOptions options, ulong history)
+    {
+        _process = process;
+        _feed = new ChangeFeed(options, () => Epoch + new TimeSpan(process.World.Now.Ticks) + ClockError) { History = history };
+    }
+
+    public TimeSpan ClockError { get; set; }
+
+    /// <summary>Until then, both threads hang in a call of the store.</summary>
+    public Instant HangsUntil { get; set; }
+
+    public Archiver? Archiver { get; private set; }
+
+    public List<(ArchiveEvent Kind, string Detail)> Events { get; } = [];
+
+    public void Start(KvNode node, IArchiveStore store, Func<ArchiveKeys> keys)
+    {
+        var world = _process.World;
+        var random = world.Chance.Fork();
+        Archiver = new Archiver(new ArchivePlatform { Store = store, Node = node, Keys = keys, Random = random.NextUInt64, OnEvent = OnEvent }, _feed);
+        Repeat(Archiver.StepWriting, TimeSpan.Zero);
+        Repeat(Archiver.StepUpkeep, TimeSpan.Zero);
+    }
+
+    /// <summary>The member's state, between two batches.</summary>
+    public string State(KvNode node)
+    {
+        using var view = node.OpenView();
+        return StateText.Of(view, _store!);
+    }
+
+    public void OnStore(IOrderedStore store, LogIndex applied, Revision current) => _feed.OnStore(_store = store, applied, current);
+
+    public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision) => _feed.OnApplied(entry, rows, revision);
+
+    public void BeforeCommit(StoreBatch batch, LogIndex applied) => _feed.BeforeCommit(batch, applied);
+
+    private void OnEvent(ArchiveEvent kind, string detail)
+    {
+        Events.Add((kind, detail));
+        _process.World.Sometimes(kind == ArchiveEvent.BeganWriting ? $"archive: writes because {detail}" : $"archive: {kind}");
+        _process.World.Note($"member {_process.Member} archive {kind} {detail}");
+    }
+
+    private void Repeat(Func<TimeSpan> step, TimeSpan pause) => _process.After(
+        pause + _process.World.Between(TimeSpan.Zero, CallTimeMax),
+        () => Repeat(step, _process.World.Now < HangsUntil ? CallTimeMax : step()));
+}
