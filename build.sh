@@ -35,6 +35,7 @@ usage() {
                                 `bench tails` measures the slowest calls for ten minutes; `bench release --earlier PATH` compares with an earlier kvstore;
                                 `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
+                                `bench archive` measures what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
                                 `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
@@ -137,6 +138,8 @@ run_tests() {
   if [ "${1:-}" = --times ]; then options=(--times); shift; fi
   need_program openssl "for the certificates"
   need_program jq "for the commands of the manual"
+  ! grep -qiF -- "${1:-}" <<<KvStore.Archive || need_minio
+  [ -z "${KVSTORE_KUBERNETES:-}" ] || need_kubernetes
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_ETCD_OLD_DIR="$CACHE/etcd-old/usr/bin" KVSTORE_PROMTOOL_DIR="$CACHE/prometheus/usr/bin"
   if [ -n "${1:-}" ]; then
     mapfile -t projects < <(find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort)
@@ -235,6 +238,7 @@ bench() {
   fresh_server "$project"
   wait "$fetching" || exit 1
   case "${1:-compare}" in compare | --*) need_kubernetes ;; esac
+  [ "${1:-}" != archive ] || { build src/Apps/KvStore.Ctl; fast_ctl; }
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_H2LOAD_DIR="$CACHE/h2load"
   exec "$BENCHMARKS" --server "$CACHE/publish/kvstore" "$@"
 }
