@@ -23,6 +23,6 @@ internal static class ShellText
 
     /// <summary>The blocks of a page that have a name behind their language, by that name.</summary>
     public static Dictionary<string, string> BlocksOf(string page) =>
-        Regex.Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)), @"^```sh (\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)
+        Regex.Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)), @"^```(?:sh|yaml) (\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value);
 }

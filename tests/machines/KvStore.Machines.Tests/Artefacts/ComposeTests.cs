@@ -1,0 +1,114 @@
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>The files and blocks of docs/operations/COMPOSE.md. podman-compose stands in for <c>docker compose</c>.</summary>
+public sealed class ComposeTests : IAsyncLifetime
+{
+    private const string OurImage = "localhost/kvstore-etcd:latest";
+
+    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operations/COMPOSE.md");
+
+    private readonly string _project = Podman.NewName();
+    private readonly TestFolder _folder = new();
+
+    private string EtcdImage => $"localhost/{_project}";
+
+    public async ValueTask InitializeAsync()
+    {
+        await Release.LoadEtcdImageAsync();
+        await Host.RunAsync(Path.Combine(Checkout.Root, "tests/machines/image.sh"), EtcdImage, Checkout.Etcd, Checkout.Etcdctl);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await AttemptAsync("docker compose down --volumes");
+        await Podman.AttemptAsync("network", "rm", "--force", _project + "_default");
+        await Podman.AttemptAsync("rmi", EtcdImage);
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task EtcdsStyle_WithOnlyTheImageChanged_KeepsTheData()
+    {
+        const string variables = "MEMBERS='etcd1 etcd2 etcd3' DATA=/etcd-data\n";
+        await UpAsync(Blocks["official"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
+        await UntilAsync("on etcd1 etcdctl endpoint health --cluster");
+        var members = await ShellAsync("on etcd1 etcdctl member list");
+        await ShellAsync("on etcd1 etcdctl put a old; on etcd1 etcdctl put a new");
+
+        await BackUpAsync(variables);
+        await ReplaceAsync(variables, Blocks["official"]);
+
+        (await ShellAsync("on etcd3 kvctl member list")).Should().Be(members);
+        (await ShellAsync("on etcd2 etcdctl get a --rev 2; on etcd3 etcdctl get a")).Should().Be("a\nold\na\nnew\n");
+        await Podman.CommandAsync("healthcheck", "run", _project + "_etcd1_1");
+    }
+
+    [Fact]
+    public async Task BitnamisStyle_WithTheAddedSettings_KeepsTheDataAndThePassword()
+    {
+        const string variables = "MEMBERS=etcd1 DATA=/bitnami/etcd/data\n";
+        await Podman.CommandAsync("volume", "create", "--opt=o=uid=1001", "--label=io.podman.compose.project=" + _project, _project + "_etcd1");
+        await UpAsync(Blocks["bitnami"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
+        await UntilAsync("on etcd1 etcdctl put a b");
+        await BackUpAsync(variables);
+        await ShellAsync("on etcd1 etcdctl user add root:secret; on etcd1 etcdctl auth enable");
+
+        await ReplaceAsync(variables, WithBitnamisVariables(Blocks["bitnami"]));
+
+        (await ShellAsync("on etcd1 etcdctl --user root:secret get a")).Should().Be("a\nb\n");
+        (await ShellAsync("on etcd1 etcdctl --user root:secret endpoint health 2>&1")).Should().Contain("is healthy");
+        (await AttemptAsync("on etcd1 etcdctl get a")).Errors.Should().Contain("user name is empty");
+    }
+
+    /// <summary>What the page warns of.</summary>
+    [Fact]
+    public async Task BitnamisStyle_OnANewVolume_IgnoresThePassword()
+    {
+        await UpAsync(WithBitnamisVariables(Regex.Replace(Blocks["bitnami"], " *user: .*\n", "")));
+
+        await UntilAsync("on etcd1 etcdctl put a b");
+        (await ShellAsync("logs etcd1")).Should().Contain("unrecognized environment variable ETCD_ROOT_PASSWORD").And.NotContain("secret");
+    }
+
+    private static string WithBitnamisVariables(string file) => file.Replace(
+        "environment:\n", "environment:\n      ETCD_ROOT_PASSWORD: secret\n      ALLOW_NONE_AUTHENTICATION: 'no'\n", StringComparison.Ordinal);
+
+    private async Task UpAsync(string file)
+    {
+        await File.WriteAllTextAsync(_folder.Combine("compose.yaml"), file);
+        await ShellAsync("docker compose up -d");
+    }
+
+    // podman-compose ends with 0 even if a command fails, so only the output tells.
+    private async Task BackUpAsync(string variables) => (await ShellAsync(variables + Blocks["backup"])).Should().Contain("Snapshot saved");
+
+    /// <summary>Steps 2 and 3 of "Keep the data".</summary>
+    private async Task ReplaceAsync(string variables, string file)
+    {
+        await File.WriteAllTextAsync(_folder.Combine("compose.yaml"), file);
+        await ShellAsync(variables + Blocks["replace"]);
+        var members = (await ShellAsync(variables + "echo $MEMBERS")).Trim().Split(' ');
+        foreach (var member in members)
+            await UntilAsync($"logs {member} | grep 'compared the state after the takeover'");
+        (await ShellAsync(variables + Blocks["finish"])).Should().Contain("removed etcd's files", Exactly.Times(members.Length));
+    }
+
+    private Task<string> UntilAsync(string command) => ShellAsync(ShellText.Until(command));
+
+    private async Task<string> ShellAsync(string commands) => (await AttemptAsync(commands)).OutputOfSuccess(commands);
+
+    private Task<ProcessResult> AttemptAsync(string commands)
+    {
+        var limits = string.Join(' ', Podman.Run.Where(option => option.StartsWith("--ulimit", StringComparison.Ordinal)));
+        return Host.AttemptAsync("bash", "-euo", "pipefail", "-c", $$"""
+            cd '{{_folder.Path}}'
+            docker() { podman-compose --podman-args=--runtime=runc '--podman-run-args=--pull=never {{limits}}' -p {{_project}} "${@:2}"; }
+            on() { podman --runtime=runc exec {{_project}}_$1_1 "${@:2}"; }
+            logs() { podman logs {{_project}}_$1_1 2>&1; }
+            {{commands}}
+            """);
+    }
+}
