@@ -177,7 +177,8 @@ test_machines() {
   for suite in bookworm $KVSTORE_SUITES; do tests/machines/prepare.sh "$suite"; done
   need_etcd
   [[ "$classes" != *Kubernetes* ]] || need_kubernetes
-  [[ "$classes" != *ImageTests* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
+  [[ "$classes" != *Kubeadm* ]] || { need_kubernetes && need_linker && tests/machines/kubeadm/nodes.sh prepare; } || say "the tests of kubeadm will fail"
+  [[ "$classes" != *ImageTests* && "$classes" != *Compose* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
     install_packages "to test the Compose file" podman-compose golang-github-containernetworking-plugin-dnsname aardvark-dns || say "the test of Compose will fail"
   package
   # shellcheck disable=SC2013 # names of projects have no spaces

@@ -1,0 +1,175 @@
+using System.Globalization;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>
+/// The blocks of docs/operations/KUBEADM.md on real nodes. Control planes are costly and have timeouts of their own, so each test takes one
+/// through several procedures, and no other test runs meanwhile.
+/// </summary>
+[CollectionDefinition(nameof(KubeadmTests), DisableParallelization = true)]
+[Collection(nameof(KubeadmTests))]
+public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
+{
+    /// <summary>Without a pod network, no node is ready, and neither a job nor CoreDNS runs.</summary>
+    private const string Upgrade = "kubeadm upgrade apply $(kubeadm version -o short) --yes --ignore-preflight-errors "
+        + "CreateJob,ControlPlaneNodesReady,CoreDNSUnsupportedPlugins,CoreDNSMigration," + Node.IgnoredChecks;
+
+    [Fact]
+    public async Task Stacked_InitAndTwoJoins_ThenRestoreAndReset()
+    {
+        await using var cluster = new StackedCluster();
+        await cluster.StartAsync();
+        (await cluster.ProgramsAsync()).Should().AllBe("kvstore");
+        (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
+
+        await RestoreAsync(cluster);
+
+        await cluster.Nodes[2].ShellAsync("kubeadm reset --force");
+        (await VotersAsync(cluster.First)).Should().Be("node1 node2");
+        await CreateAsync(cluster.First, "with-two");
+    }
+
+    [Fact]
+    public async Task External_OnTheClusterOfTheOperatorsGuide_StoresThere()
+    {
+        await using var room = new MachineRoom(releases);
+        await room.StartClusterAsync();
+        await room.ShellAsync(Node.Block("external-certificate"));
+        await using var node = new Node(11);
+        await node.StartAsync(hub: room.Administrator.Name);
+        await node.ShellAsync("mkdir -p $K/pki/etcd");
+        foreach (var file in new[] { "ca.crt", "kube-apiserver.crt", "kube-apiserver.key" })
+            await Podman.CommandAsync("cp", $"{room.Administrator.Name}:/root/kvstore/certs/{file}", $"{node.Container}:/etc/kubernetes/pki/etcd/");
+
+        await node.RunBlockAsync("external", $"ENDPOINT={node.Address}:6443");
+        await node.InitAsync();
+
+        await room.ShellAsync("on 1 'systemctl stop kvstore'");
+        var version = await CreateAsync(node, "outside");
+        (await room.ShellAsync("kvctl get /registry/configmaps/default/outside -w fields")).Should().Contain($"\"CreateRevision\" : {version}\n");
+    }
+
+    [Fact]
+    public async Task Etcd_TakenOverWhileAControllerWrites_ThenUpgradesAndTheWayBack()
+    {
+        await using var cluster = new StackedCluster();
+        await cluster.StartAsync("REPOSITORY=localhost/k8s TAG=$(/opt/etcd/etcd --version | sed -n 's/^etcd Version: //p')-0");
+        (await cluster.ProgramsAsync()).Should().AllBe("etcd");
+
+        await TakeOverAsync(cluster);
+        await UpgradeAsync(cluster);
+        await GoBackAsync(cluster);
+    }
+
+    private async Task TakeOverAsync(StackedCluster cluster)
+    {
+        var writer = new ObjectWriter(cluster.First);
+        await writer.StartAsync();
+        var before = await StoredObject.ReadAsync(cluster.First);
+        var members = await cluster.First.ShellAsync("kvctl member list");
+        await cluster.First.RunBlockAsync("backup");
+        var order = (await cluster.RunBlockAsync("check"))[0].Split('\n').Last(line => line.StartsWith("first:", StringComparison.Ordinal));
+        var first = cluster.Nodes.Single(node => order == $"first: {node.Name}");
+
+        await first.RunBlockAsync("replace");
+        (await ProbesAsync(first)).Should().Be("livenessProbe 200\nreadinessProbe 503\nstartupProbe 200\n");
+        await writer.UntilMoreAsync();
+        await first.RunBlockAsync("undo");
+        await first.UntilReadyAsync();
+        (await first.ProgramAsync()).Should().Be("etcd");
+
+        await first.RunBlockAsync("replace");
+        await Task.WhenAll(cluster.Nodes.Except([first]).Select(node => node.RunBlockAsync("replace")));
+        await cluster.StartPodsAsync();
+        await Task.WhenAll(cluster.Nodes.Select(node => node.UntilAsync(Node.Block("finish").Trim())));
+        await writer.StopAsync();
+
+        output.WriteLine($"writes paused for {await writer.PauseAsync()} s");
+        (await cluster.ProgramsAsync()).Should().AllBe("kvstore");
+        (await cluster.First.ShellAsync("kvctl member list; kvctl alarm list")).Should().Be(members);
+        var written = await writer.AcknowledgedAsync();
+        written.Select(stored => stored.Created).Should().BeInAscendingOrder().And.OnlyHaveUniqueItems();
+        foreach (var node in cluster.Nodes)
+            (await StoredObject.ReadAsync(node)).Should().Contain(before).And.Contain(written);
+    }
+
+    private static async Task UpgradeAsync(StackedCluster cluster)
+    {
+        // The configuration still names etcd. Only the tag keeps kubeadm from bringing it back.
+        (await cluster.First.AttemptBlockAsync("pinned")).ExitCode.Should().Be(1);
+        (await cluster.First.ShellAsync(Upgrade + " 2>&1")).Should().Contain("Skipping etcd upgrade");
+        (await cluster.First.ProgramAsync()).Should().Be("kvstore");
+
+        // The same image stands in for a newer release.
+        const string newer = "TAG=$TAG.1";
+        var before = await StoredObject.ReadAsync(cluster.First);
+        await cluster.RunBlockAsync("install", newer);
+        await cluster.First.RunBlockAsync("pin", newer);
+        (await cluster.First.RunBlockAsync("pinned")).Should().EndWith($"-kvstore.{Release.Version}.1\n");
+        // The third node would repeat the second.
+        foreach (var node in cluster.Nodes.Take(2))
+        {
+            var log = await node.ShellAsync(node == cluster.First ? Upgrade : "kubeadm upgrade node --ignore-preflight-errors " + Node.IgnoredChecks);
+            log.Should().Contain("Renewing etcd-peer certificate").And.Contain("Component \"etcd\" upgraded successfully");
+            (await node.ShellAsync("grep image: $K/manifests/etcd.yaml")).Should().EndWith($"-kvstore.{Release.Version}.1\n");
+            await node.UntilReadyAsync();
+        }
+
+        (await cluster.ProgramsAsync()).Should().AllBe("kvstore");
+        (await StoredObject.ReadAsync(cluster.First)).Should().Contain(before);
+    }
+
+    private static async Task GoBackAsync(StackedCluster cluster)
+    {
+        var last = await CreateAsync(cluster.First, "last-in-kvstore");
+        var before = await StoredObject.ReadAsync(cluster.First);
+
+        await cluster.RunBlockAsync("stop");
+        await cluster.First.RunBlockAsync("backup");
+        await cluster.RestoreAsync("TOOL=/opt/etcd/etcdutl");
+        await cluster.RunBlockAsync("back");
+        await cluster.StartPodsAsync();
+        await cluster.First.RunBlockAsync("pin", "REPOSITORY=null TAG=null");
+
+        (await cluster.ProgramsAsync()).Should().AllBe("etcd");
+        (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
+        (await StoredObject.ReadAsync(cluster.First)).Should().Contain(before);
+        (await CreateAsync(cluster.First, "first-in-etcd")).Should().BeGreaterThan(last);
+        (await cluster.First.ShellAsync("kubectl -n kube-system get configmap kubeadm-config -o yaml")).Should().Contain("dataDir").And.NotContain("imageTag");
+    }
+
+    private static async Task RestoreAsync(StackedCluster cluster)
+    {
+        await CreateAsync(cluster.First, "saved");
+        var saved = await StoredObject.ReadAsync(cluster.First);
+        await cluster.First.RunBlockAsync("backup");
+        var last = await CreateAsync(cluster.First, "not-saved");
+
+        await cluster.RunBlockAsync("stop");
+        await cluster.RestoreAsync();
+        await cluster.StartPodsAsync();
+
+        (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
+        foreach (var node in cluster.Nodes)
+            (await StoredObject.ReadAsync(node)).Should().Contain(saved).And.NotContain(stored => stored.Key.EndsWith("/not-saved", StringComparison.Ordinal));
+        (await CreateAsync(cluster.First, "restored")).Should().BeGreaterThan(last + 1_000_000_000);
+    }
+
+    /// <summary>Creates a ConfigMap, and returns its resource version. It repeats the request while the members elect a leader.</summary>
+    private static async Task<long> CreateAsync(Node node, string name)
+    {
+        await node.UntilAsync($"kubectl create configmap {name} || kubectl get configmap {name}");
+        return long.Parse(await node.ShellAsync($"kubectl get configmap {name} -o jsonpath={{.metadata.resourceVersion}}"), CultureInfo.InvariantCulture);
+    }
+
+    private static async Task<string> VotersAsync(Node node) =>
+        (await node.ShellAsync("kvctl member list | grep ', started, .*, false$' | cut -d, -f3 | sort | xargs")).Trim();
+
+    /// <summary>What the member answers to each probe of its manifest.</summary>
+    private static Task<string> ProbesAsync(Node node) => node.ShellAsync("""
+        for probe in livenessProbe readinessProbe startupProbe; do
+          path=$(kubectl patch --local -f $K/manifests/etcd.yaml -p {} -o "jsonpath={.spec.containers[0].$probe.httpGet.path}")
+          curl -s -o /dev/null -w "$probe %{http_code}\n" "$(flag listen-metrics-urls)$path"
+        done
+        """);
+}

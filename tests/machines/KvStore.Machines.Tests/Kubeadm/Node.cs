@@ -1,0 +1,85 @@
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>A node of Kubernetes at 10.0.0.number, as tests/machines/kubeadm/nodes.sh starts it, with the files of the release.</summary>
+internal sealed class Node(int number) : IAsyncDisposable
+{
+    /// <summary>The checks of kubeadm that depend on the host's kernel.</summary>
+    public const string IgnoredChecks = "SystemVerification,FileContent--proc-sys-net-ipv4-ip_forward";
+
+    /// <summary>Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs three control planes.</summary>
+    private const string Session = """
+        export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
+        [ ! -f settings.sh ] || . ./settings.sh
+
+        """;
+
+    private static readonly string Scripts = Path.Combine(Checkout.Root, "tests/machines/kubeadm");
+
+    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operations/KUBEADM.md");
+
+    public string Container { get; } = Podman.NewName();
+
+    public string Name => $"node{number}";
+
+    public string Address => $"10.0.0.{number}";
+
+    public static string Block(string name) => Blocks[name];
+
+    /// <summary>Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own.</summary>
+    public async Task StartAsync(string hub)
+    {
+        await Host.RunAsync(Path.Combine(Scripts, "nodes.sh"), "start", Container, $"{number}", hub, Release.Mount,
+            $"--volume={Path.GetDirectoryName(Checkout.Etcd)}:/opt/etcd:ro");
+        await ShellAsync($"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{Blocks["settings"]}BLOCK");
+    }
+
+    /// <summary>Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.</summary>
+    public async Task<string> InitAsync()
+    {
+        await ShellAsync($$"""
+            echo "kubernetesVersion: $(kubeadm version -o short)" >> kubeadm.yaml
+            cat >> kubeadm.yaml <<'YAML'
+            {{await File.ReadAllTextAsync(Path.Combine(Scripts, "settings.yaml"))}}---
+            apiVersion: kubeadm.k8s.io/v1beta4
+            kind: InitConfiguration
+            nodeRegistration: {ignorePreflightErrors: [{{IgnoredChecks}}]}
+            YAML
+            """);
+        return await RunBlockAsync("init");
+    }
+
+    /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
+    public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{Blocks[name]}");
+
+    public Task<ProcessResult> AttemptBlockAsync(string name) => AttemptAsync(Blocks[name]);
+
+    /// <summary>Runs commands that must succeed, as root in /root, and returns their standard output.</summary>
+    public async Task<string> ShellAsync(string commands)
+    {
+        var result = await AttemptAsync(commands);
+        return result.ExitCode == 0 ? result.Output : result.OutputOfSuccess($"on {Name}: {commands}");
+    }
+
+    /// <summary>Repeats a command until it succeeds. The last attempt shows its errors.</summary>
+    public Task UntilAsync(string condition) =>
+        ShellAsync($"until {{ {condition}; }} &> /dev/null; do [ $SECONDS -lt 300 ] || {{ {condition}; exit; }}; sleep 1; done");
+
+    /// <summary>Waits until this node's API server is ready, which includes its store.</summary>
+    public Task UntilReadyAsync() => UntilAsync($"curl -fsS --max-time 10 --cacert $K/pki/ca.crt https://{Address}:6443/readyz");
+
+    /// <summary>The file of the member's process: that of KvStore, or that of etcd.</summary>
+    public async Task<string> ProgramAsync() => Path.GetFileName((await ShellAsync("readlink /proc/$(pgrep -x etcd)/exe")).Trim());
+
+    /// <summary>Leaves the ends of the logs in the output of a failed test, and removes the node.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        var logs = await AttemptAsync("tail -n 15 /var/log/kubelet.log /var/log/pods/kube-system_{etcd,kube-apiserver}-*/*/*.log | cut -c1-400");
+        TestContext.Current.TestOutputHelper?.WriteLine($"--- {Name}\n{logs.Output}");
+        await Podman.RemoveAsync(Container);
+    }
+
+    private Task<ProcessResult> AttemptAsync(string commands) =>
+        Podman.AttemptAsync("exec", "--workdir=/root", Container, "timeout", "540", "bash", "-euo", "pipefail", "-c", Session + commands);
+}

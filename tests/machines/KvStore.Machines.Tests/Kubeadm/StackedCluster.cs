@@ -1,0 +1,55 @@
+using System.Text.RegularExpressions;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>Three control-plane nodes with a member each. There is no load balancer: the endpoint is the first node.</summary>
+internal sealed partial class StackedCluster : IAsyncDisposable
+{
+    public IReadOnlyList<Node> Nodes { get; } = [new(1), new(2), new(3)];
+
+    public Node First => Nodes[0];
+
+    /// <summary>Follows the guide up to a running cluster. The variables replace those of its settings.</summary>
+    public async Task StartAsync(string variables = "")
+    {
+        foreach (var node in Nodes)
+            await node.StartAsync(hub: First.Container);
+        await RunBlockAsync("install");
+        await First.RunBlockAsync("stacked", $"ENDPOINT={First.Address}:6443 {variables}");
+        var join = JoinCommand().Match(await First.InitAsync()).Value;
+        join.Should().Contain("--control-plane");
+        foreach (var node in Nodes.Skip(1))
+            await node.ShellAsync($"{join} --ignore-preflight-errors {Node.IgnoredChecks}");
+        await UntilReadyAsync();
+    }
+
+    /// <summary>Runs a block on all nodes at the same time.</summary>
+    public Task<string[]> RunBlockAsync(string name, string variables = "") =>
+        Task.WhenAll(Nodes.Select(node => node.RunBlockAsync(name, variables)));
+
+    /// <summary>Runs the guide's <c>start</c> on all nodes, and waits for their API servers.</summary>
+    public async Task StartPodsAsync()
+    {
+        await Task.WhenAll(Nodes.Select(node => node.ShellAsync("start")));
+        await UntilReadyAsync();
+    }
+
+    public Task<string[]> ProgramsAsync() => Task.WhenAll(Nodes.Select(node => node.ProgramAsync()));
+
+    /// <summary>Step 2 of the guide's restore, from the backup on the first node.</summary>
+    public async Task RestoreAsync(string variables = "")
+    {
+        foreach (var node in Nodes.Skip(1))
+            await Podman.CommandAsync("cp", $"{First.Container}:/root/backup.db", $"{node.Container}:/root/");
+        var members = string.Join(',', Nodes.Select(node => $"{node.Name}=https://{node.Address}:2380"));
+        await RunBlockAsync("restore", $"CLUSTER={members} NOW={(await First.ShellAsync("date +%s%6N")).Trim()} {variables}");
+    }
+
+    public async ValueTask DisposeAsync() => await Task.WhenAll(Nodes.Select(node => node.DisposeAsync().AsTask()));
+
+    private Task UntilReadyAsync() => Task.WhenAll(Nodes.Select(node => node.UntilReadyAsync()));
+
+    /// <summary>The first command of this kind that <c>kubeadm init</c> prints, with its continued lines.</summary>
+    [GeneratedRegex(@"kubeadm join (.*\\\n)*.*")]
+    private static partial Regex JoinCommand();
+}
