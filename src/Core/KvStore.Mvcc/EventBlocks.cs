@@ -1,3 +1,5 @@
+using KvStore.Primitives;
+
 namespace KvStore.Mvcc;
 
 /// <summary>
@@ -15,10 +17,10 @@ internal sealed class EventBlocks
     {
         // A large event gets its own array, and the current block stays in use.
         if (length > _blockBytes / 4)
-            return new byte[length];
+            return LargeArrays.Allocate(length);
         if (_block.Length - _used < length)
         {
-            _block = GC.AllocateUninitializedArray<byte>(_blockBytes);
+            _block = LargeArrays.Allocate(_blockBytes);
             _used = 0;
         }
 

@@ -16,7 +16,8 @@ public sealed class ByteWriter : IBufferWriter<byte>
 
     private byte[] _buffer;
 
-    public ByteWriter(int initialCapacity = 256) => _buffer = new byte[initialCapacity];
+    public ByteWriter(int initialCapacity = 256) =>
+        _buffer = initialCapacity < LargeArrays.RetriedBytesMin ? new byte[initialCapacity] : LargeArrays.Allocate(initialCapacity);
 
     public int WrittenCount { get; private set; }
 
@@ -58,7 +59,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
         WrittenCount = length;
     }
 
-    public byte[] ToArray() => WrittenSpan.ToArray();
+    public byte[] ToArray() => WrittenCount < LargeArrays.RetriedBytesMin ? WrittenSpan.ToArray() : LargeArrays.CopyOf(WrittenSpan);
 
     public void Advance(int count)
     {
@@ -101,7 +102,7 @@ public sealed class ByteWriter : IBufferWriter<byte>
         var needed = checked(WrittenCount + length);
         var size = (int)Math.Min(Math.Max((long)needed, _buffer.Length * 2L), Array.MaxLength);
         // The unwritten part is never read, so it need not be zeroed.
-        var larger = size < PooledBytesMin ? GC.AllocateUninitializedArray<byte>(size) : LargeArrays.Pool.Rent(size);
+        var larger = size < PooledBytesMin ? LargeArrays.Allocate(size) : LargeArrays.Pool.Rent(size);
         WrittenSpan.CopyTo(larger);
         _buffer = larger;
     }

@@ -10,6 +10,9 @@ namespace KvStore.Primitives;
 /// </summary>
 public sealed class LargeArrays : ArrayPool<byte>
 {
+    /// <summary>Smaller arrays are not worth the call of <see cref="Allocate"/>.</summary>
+    internal const int RetriedBytesMin = 2 << 10;
+
     /// <summary>Larger arrays live among the large objects, which only a full collection examines.</summary>
     private const int SmallBytesMax = 64 << 10;
 
@@ -19,6 +22,9 @@ public sealed class LargeArrays : ArrayPool<byte>
     /// <summary>About as many as a busy member uses at once.</summary>
     private const int KeptOfEachSize = 32;
 
+    /// <summary>A few seconds, in which closed connections free their memory.</summary>
+    private const int AttemptsMax = 20;
+
     private readonly WeakReference<byte[]>?[] _kept = new WeakReference<byte[]>?[(BitOperations.Log2(PooledBytesMax) + 1) * KeptOfEachSize];
 
     private LargeArrays()
@@ -26,6 +32,38 @@ public sealed class LargeArrays : ArrayPool<byte>
     }
 
     public static LargeArrays Pool { get; } = new();
+
+    /// <summary>
+    /// Set once by a process with a limited heap: frees memory after an array of this length could not be allocated. False if it cannot help.
+    /// </summary>
+    public static Func<int, bool>? MakeRoom { get; set; }
+
+    /// <summary>
+    /// An array that is not cleared and not pooled. At the limit of the heap, large arrays fail first, and a lane cannot give up its work.
+    /// So this tries again after <see cref="MakeRoom"/>.
+    /// </summary>
+    public static byte[] Allocate(int length)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return GC.AllocateUninitializedArray<byte>(length);
+            }
+            catch (OutOfMemoryException)
+            {
+                if (attempt == AttemptsMax || MakeRoom?.Invoke(length) != true)
+                    throw;
+            }
+        }
+    }
+
+    public static byte[] CopyOf(ReadOnlySpan<byte> bytes)
+    {
+        var copy = Allocate(bytes.Length);
+        bytes.CopyTo(copy);
+        return copy;
+    }
 
     public override byte[] Rent(int minimumLength)
     {
@@ -38,7 +76,7 @@ public sealed class LargeArrays : ArrayPool<byte>
                 return array;
         }
 
-        return GC.AllocateUninitializedArray<byte>(length);
+        return Allocate(length);
     }
 
     public override void Return(byte[] array, bool clearArray = false)

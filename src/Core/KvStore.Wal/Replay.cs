@@ -170,7 +170,8 @@ internal sealed class Replay(long loadedBytesMax)
     }
 
     public static LogEntry EntryOf(ReadOnlySpan<byte> payload) => new(
-        new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), (LogEntryKind)payload[1], CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
+        new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), (LogEntryKind)payload[1],
+        LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
 
     // With the head of its array, and its places in this list and in raft's.
     private static long MemoryOf(in LogEntry entry) => entry.Data.Length + 128;
@@ -220,14 +221,6 @@ internal sealed class Replay(long loadedBytesMax)
         var count = Math.Min((ulong)_entries.Count, index - _first + 1);
         Remove(0, (int)count);
         _first += count;
-    }
-
-    // Unlike ToArray, this does not fill the memory with zeros first, which would delay the start with a log of a hundred megabytes.
-    private static byte[] CopyOf(ReadOnlySpan<byte> data)
-    {
-        var copy = GC.AllocateUninitializedArray<byte>(data.Length);
-        data.CopyTo(copy);
-        return copy;
     }
 
     private static ulong Number(ReadOnlySpan<byte> payload, int at) => BinaryPrimitives.ReadUInt64LittleEndian(payload[at..]);

@@ -115,7 +115,7 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         while (await frames.MoveNextAsync(ended).ConfigureAwait(false))
         {
             // Copy the frame, because the buffer belongs to the connection.
-            var frame = frames.Current.ToArray();
+            var frame = LargeArrays.CopyOf(frames.Current.Span);
             counters.OnReceived(PeerFrames.HeadBytes + frame.Length);
             while (!inbox.TryReceive(from, channel, frame))
             {

@@ -10,6 +10,19 @@ namespace KvStore.Server.Tests;
 /// <summary>Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the heap.</summary>
 public sealed class BudgetTests
 {
+    [Fact]
+    public async Task HostileMix_EndsNoMember()
+    {
+        using var cluster = await StartAsync([128]);
+        var mix = new HostileMix(cluster, scale: 1);
+        await mix.FillAsync();
+
+        await mix.RunAsync(seed: 1, atOnce: 5, rounds: 2, TimeSpan.FromSeconds(1.5));
+
+        cluster.AssertAllLive();
+        cluster.Members[0].Process.Errors.Should().Contain("not enough memory for all clients");
+    }
+
     /// <summary>The writes come through the large member. The small one never refuses an entry; it raises the alarm.</summary>
     [Fact]
     public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()

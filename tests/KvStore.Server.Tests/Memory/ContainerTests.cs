@@ -42,7 +42,14 @@ public sealed class ContainerTests(ITestOutputHelper output)
         [
             .. Enumerable.Range(0, 50).Select(writer => WriteAsync(channels[writer], writer, writers: 50, time)),
             .. Enumerable.Range(0, 3).Select(member => ListAsync(channels[member], time)),
-        ]);
+        ]).ContinueWith(
+            load =>
+            {
+                // The log of a member that has ended says more than the calls that failed.
+                cluster.AssertAllLive();
+                return load;
+            },
+            TaskScheduler.Default).Unwrap();
         output.WriteLine($"{_puts} puts and {_lists} lists in {time.Elapsed}; at most {cluster.PeakBytes / Mebi} MiB of its own for a member");
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
         while (Volatile.Read(ref _events) < _watchedPuts && !reading.Any(static task => task.IsCompleted) && time.Elapsed < 2 * Length)

@@ -138,7 +138,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             {
                 await socket.ConnectAsync(IPAddress.Loopback, cluster.Members[round.Member].ClientPort, round.Over);
                 await socket.SendAsync(requests[i % requests.Length], round.Over);
-                await Task.Delay(Timeout.Infinite, round.Over);
+                await round.UntilOverAsync();
             }
             catch (Exception ended) when (ended is SocketException or OperationCanceledException)
             {
@@ -161,7 +161,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
             try
             {
                 if (wire is not null && await wire.SendAsync(bytes, round.Over))
-                    await Task.Delay(Timeout.Infinite, round.Over);
+                    await round.UntilOverAsync();
             }
             catch (OperationCanceledException)
             {
@@ -194,5 +194,8 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
         Outcomes.AddOrUpdate($"{kind}: {outcome}", 1, static (_, count) => count + 1);
     }
 
-    private sealed record Round(int Member, Random Chance, CancellationToken Over);
+    private sealed record Round(int Member, Random Chance, CancellationToken Over)
+    {
+        public Task UntilOverAsync() => new TaskCompletionSource().Task.WaitAsync(Over);
+    }
 }

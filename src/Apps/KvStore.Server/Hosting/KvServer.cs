@@ -78,6 +78,7 @@ internal sealed class KvServer : IAsyncDisposable
         _probes = new StartProbes(options, _sockets, _descriptors, logger);
         _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
         _metrics.Memory = _memory = new MemberMemory(options.Memory, logger);
+        LargeArrays.MakeRoom = _memory.MakeRoom;
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         _apiOptions = options.Memory.Limit(new ApiOptions
         {

@@ -10,6 +10,9 @@ namespace KvStore.Server;
 /// <summary>The objects that keep a running member within its budget, and their metrics.</summary>
 internal sealed class MemberMemory
 {
+    /// <summary>For other threads to end the calls of closed connections.</summary>
+    private static readonly TimeSpan _freeingTime = TimeSpan.FromMilliseconds(50);
+
     private readonly MemoryBudget _budget;
     private Instant _spareCallsDue;
 
@@ -42,6 +45,19 @@ internal sealed class MemberMemory
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytes);
         GC.RefreshMemoryLimit();
+    }
+
+    /// <summary>The last resort if the shares together exceed the heap, for <see cref="LargeArrays.MakeRoom"/>.</summary>
+    public bool MakeRoom(int bytes)
+    {
+        if (bytes > _budget.HeapBytes / 4)
+            return false;
+        Clients.CloseDownToHalf();
+        Clients.Trim();
+        Thread.Sleep(_freeingTime);
+        // Only this kind also gives up the free space that the collector keeps for small objects.
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        return true;
     }
 
     public void OnTick(Instant now, EtcdServices services)

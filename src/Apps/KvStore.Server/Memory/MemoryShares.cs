@@ -36,7 +36,7 @@ internal static class MemoryShares
             UncommittedBytesMax = Math.Min(node.UncommittedBytesMax, work / 4),
             HeldBytesMax = Math.Min(node.HeldBytesMax, work / 8),
             BacklogBytesMax = Math.Min(node.BacklogBytesMax, work / 16),
-            InflightBytesMax = Math.Min(node.InflightBytesMax, work / 16),
+            InflightBytesMax = Math.Min(node.InflightBytesMax, work / 32),
             LoadedLogBytesMax = Math.Min(node.LoadedLogBytesMax, work / 16),
             ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
             SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
@@ -60,8 +60,8 @@ internal static class MemoryShares
 
     public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) => peers with
     {
-        // Raft's window, and the proposals of a follower.
-        LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 4),
+        // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because heartbeats open the window.
+        LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
     };
 
     public static ApiOptions Limit(this MemoryBudget budget, ApiOptions api) => api with

@@ -76,7 +76,7 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
         if (!previous.IsEmpty)
             length += FieldBytes(previous.Length);
 
-        var encoded = new byte[FieldBytes(length)];
+        var encoded = LargeArrays.Allocate(FieldBytes(length));
         EncodedBytes += encoded.Length + EventOverheadBytes;
         var rest = WriteFieldHead(encoded, EventsField, length);
         if (watchEvent.Type != KeyEventType.Put)

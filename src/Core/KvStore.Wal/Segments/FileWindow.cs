@@ -36,7 +36,7 @@ internal sealed class FileWindow
     private void Load(long offset, int count)
     {
         if (count > _buffer.Length)
-            _buffer = new byte[count];
+            _buffer = LargeArrays.Allocate(count);
         _start = offset;
         _count = 0;
         var wanted = (int)Math.Min(_buffer.Length, Length - offset);

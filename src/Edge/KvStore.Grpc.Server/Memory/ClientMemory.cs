@@ -75,6 +75,14 @@ public sealed class ClientMemory
             connection.ForgetSpareCalls();
     }
 
+    /// <summary>Closes the connections that hold most, until the others use no more than half of the limit.</summary>
+    public void CloseDownToHalf()
+    {
+        while (CloseLargest(above: BytesMax / 2))
+        {
+        }
+    }
+
     /// <summary>Leaves the free blocks to the garbage collector.</summary>
     public void Trim()
     {
@@ -93,7 +101,7 @@ public sealed class ClientMemory
     internal void Add(long bytes)
     {
         if (Interlocked.Add(ref _heldBytes, bytes) > BytesMax / 8 * 9 && bytes > 0)
-            CloseLargest();
+            CloseLargest(above: BytesMax);
     }
 
     internal MemoryBlock TakeBlock()
@@ -151,17 +159,18 @@ public sealed class ClientMemory
     }
 
     /// <summary>On the thread that needs the memory, because a flood also delays the thread pool.</summary>
-    private void CloseLargest()
+    private bool CloseLargest(long above)
     {
         ConnectionMemory? largest;
         lock (_lock)
         {
-            largest = HeldBytes > BytesMax ? _connections.MaxBy(static connection => connection.Bytes) : null;
+            largest = HeldBytes > above ? _connections.Where(static connection => !connection.IsClosed).MaxBy(static connection => connection.Bytes) : null;
             largest?.StopCounting();
         }
 
         if (largest is not null)
             Close(largest);
+        return largest is not null;
     }
 
     private void Close(ConnectionMemory memory)

@@ -251,7 +251,7 @@ internal sealed class OutgoingSnapshot
     private byte[] TakeRecords()
     {
         var length = Math.Min(_records.WrittenCount - _recordsTaken, _options.SnapshotChunkBytesMax);
-        var taken = _records.Written(_recordsTaken, length).ToArray();
+        var taken = LargeArrays.CopyOf(_records.Written(_recordsTaken, length));
         _recordsTaken += length;
         if (_recordsTaken == _records.WrittenCount)
         {
