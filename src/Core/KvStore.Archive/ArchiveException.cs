@@ -3,12 +3,12 @@ namespace KvStore.Archive;
 /// <summary>The archive does not have what is needed. The message is for an operator, and names the object if there is one.</summary>
 public sealed class ArchiveException(string message) : Exception(message)
 {
-    /// <summary>True if an object is missing or its bytes have changed. False for a wrong key, a newer format or a foreign object.</summary>
+    /// <summary>True if an object is missing, changed or foreign. False for a wrong key or a newer format.</summary>
     public bool IsDamage { get; private init; }
 
     internal static ArchiveException Damaged(string name, string how) => new($"{name} is damaged: {how}") { IsDamage = true };
 
     internal static ArchiveException Missing(string name) => new($"{name} is missing") { IsDamage = true };
 
-    internal static ArchiveException Foreign(string name, string why) => new($"{name} does not belong here: {why}");
+    internal static ArchiveException Foreign(string name, string why) => new($"{name} does not belong here: {why}") { IsDamage = true };
 }

@@ -4,12 +4,13 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Runs every block of docs/operations/ARCHIVE.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
+/// <summary>Runs every block of docs/operations/ARCHIVE*.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
 public sealed partial class ArchiveManualTests : IDisposable
 {
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, string> _variables = [];
-    private readonly Dictionary<string, string> _blocks = Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operations/ARCHIVE.md")))
+    private readonly Dictionary<string, string> _blocks = Directory.GetFiles(Path.Combine(Checkout.Root, "docs/operations"), "ARCHIVE*.md")
+        .SelectMany(static page => Fence().Matches(File.ReadAllText(page)))
         .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
 
     public void Dispose() => _folder.Dispose();
@@ -44,23 +45,31 @@ public sealed partial class ArchiveManualTests : IDisposable
         await client.Kv.PutAsync("/app/new", "key");
         await Until.ArchivedAsync(client);
         await RunAsync("snapshot");
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"])).Output.Should().Contain("\"revision\":10000000");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"])).Output.Should().MatchRegex("\"revision\":[0-9]{16},");
 
-        _variables["same"] = (await RunAsync("restore-first", "echo $same")).Trim();
-        (await RunAsync("restore-others")).Trim().Should().Be(_variables["same"]).And.StartWith("--history ");
+        var same = (await RunAsync("restore-first")).Trim();
+        // The operator's shell on the next machine has neither the variable nor the option -u.
+        using (var forgetful = ChildProcess.Start("bash", ["-c", _blocks["restore-others"]], _variables, _folder.Path))
+        {
+            await forgetful.WaitForExitAsync(TimeSpan.FromMinutes(2));
+            forgetful.ExitCode.Should().NotBe(0, "it would restore the latest state, with the mistake");
+        }
+
+        _variables["SAME"] = same;
+        (await RunAsync("restore-others")).Trim().Should().Be(same).And.StartWith("--history ");
         Directory.Exists(_folder.Combine("m2.etcd/member")).Should().BeTrue();
         _blocks.Should().BeEmpty("every block is run");
     }
 
-    private ChildProcess Start(string block, string more = "")
+    private ChildProcess Start(string block)
     {
         _blocks.Remove(block, out var commands).Should().BeTrue(block);
-        return ChildProcess.Start("bash", ["-euo", "pipefail", "-c", commands + more], _variables, _folder.Path);
+        return ChildProcess.Start("bash", ["-euo", "pipefail", "-c", commands!], _variables, _folder.Path);
     }
 
-    private async Task<string> RunAsync(string block, string more = "")
+    private async Task<string> RunAsync(string block)
     {
-        using var shell = Start(block, more);
+        using var shell = Start(block);
         await shell.WaitForExitAsync(TimeSpan.FromMinutes(2));
         shell.ExitCode.Should().Be(0, shell.Errors);
         return shell.Output;

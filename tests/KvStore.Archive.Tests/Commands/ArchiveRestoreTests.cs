@@ -33,8 +33,16 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         (await member.CtlAsync("archive", "get", url, "cluster")).Errors.Should().Contain("has several histories").And.Contain(next.History);
         (await member.SucceedAsync("archive", "get", url, "cluster", "--history", next.History)).Should().Be("cluster\ngood\n");
 
-        var again = await member.SucceedAsync("archive", "restore", url, "--history", old.History, "--data-dir", member.Folder.Combine("again"));
-        long.Parse(again.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture).Should().BeGreaterThan(2_000_000_000, "clients have seen the first restore");
+        (await member.SucceedAsync("archive", "revert", url, "--history", old.History, "--prefix", "cluster", "--to-revision", $"{old.Revision}", "--dry-run",
+            "--endpoints", members[0].Endpoint)).Should().Be("change \"cluster\"\n", "the cluster continues that history");
+
+        // The first of these archives knows of the first restore, and the second does not.
+        foreach (var source in new[] { url, member.Url })
+        {
+            var again = await member.SucceedAsync(
+                "archive", "restore", source, "--history", old.History, "--to-time", time, "--data-dir", member.Folder.Combine($"again-{source == url}"));
+            long.Parse(again.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture).Should().BeGreaterThan(answer.Header.Revision, "clients have seen it");
+        }
     }
 
     [Fact]

@@ -27,7 +27,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         (await member.SucceedAsync("lease", "timetolive", alive, "--keys")).Should().Contain("[b,c/leased]");
 
         (await member.SucceedAsync([.. revert, "--delete-newer", "--without-lease"])).Should()
-            .Be("create \"a/expired\" (without its lease, which is gone)\ndelete \"a/newer\"\n");
+            .Be("delete \"a/newer\"\ncreate \"a/expired\" (without its lease, which is gone)\n");
         (await member.SucceedAsync([.. revert, "--delete-newer", "--without-lease"])).Should().BeEmpty();
     }
 
@@ -49,6 +49,49 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         string[] again = ["archive", "revert", member.Url, "--prefix", "many/", "--to-index", first.Errors.Trim().Split(' ')[^1]];
         (await member.SucceedAsync(again)).Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().HaveCount(118);
         (await member.SucceedAsync(again)).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task TimeAfterTheEndOfAnArchiveThatIsBehind_IsRefused()
+    {
+        await RunAsync("put behind old");
+        await Until.ArchivedAsync(member.Client);
+        var url = "file://" + member.CopyArchive("behind");
+        await RunAsync("put behind good");
+
+        var result = await member.CtlAsync("archive", "revert", url, "--prefix", "behind", "--to-time", "now");
+
+        (await member.SucceedAsync("get", "behind")).Should().Be("behind\ngood\n");
+        result.ExitCode.Should().Be(1);
+        result.Errors.Should().Match("*Error: the archive ends before that time, at *--to-index *");
+    }
+
+    [Fact]
+    public async Task ArchiveOfAnotherCluster_IsRefused_UnlessItIsMeant()
+    {
+        var other = new ArchivedCluster(1);
+        other.Put("whose", "theirs");
+        string[] revert = ["archive", "revert", other.UntilArchived().SaveTo(member.Folder.Combine("other")), "--prefix", "whose", "--to-revision", "2"];
+
+        var result = await member.CtlAsync(revert);
+
+        (await member.SucceedAsync("get", "whose")).Should().BeEmpty();
+        result.Errors.Should().Match("Error: the cluster has history *, which does not continue history 00000000000000a1*--other-cluster*");
+        (await member.SucceedAsync([.. revert, "--other-cluster"])).Should().Be("create \"whose\"\n");
+    }
+
+    [Fact]
+    public async Task Revert_KeepsToTheLimitsOfItsPrefix_AndWarnsOfAPrefixWithoutKeys()
+    {
+        await RunAsync([.. Enumerable.Range(0, 40).Select(static number => $"put limited/old{number} value")]);
+        var revision = (await member.Client.Maintenance.StatusAsync()).Header.Revision.ToString(CultureInfo.InvariantCulture);
+        await RunAsync("del --prefix limited/", "put limited/new1 value", "put limited/new2 value", "limit set limited/ --keys 40 --writes-per-second 20");
+        await Until.ArchivedAsync(member.Client);
+
+        var result = await member.CtlAsync("archive", "revert", member.Url, "--prefix", "limited/", "--prefix", "mistyped/", "--to-revision", revision, "--delete-newer");
+
+        result.ExitCode.Should().Be(0, result.Errors);
+        result.Errors.Should().Contain("40 created, 0 changed, 2 deleted").And.Contain("has no key, then or now\",\"prefix\":\"mistyped/\"");
     }
 
     [Theory]

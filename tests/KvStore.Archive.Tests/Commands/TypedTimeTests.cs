@@ -31,7 +31,7 @@ public sealed class TypedTimeTests
     [InlineData("10:01", "it is ambiguous without a zone*")]
     [InlineData("10:01Z", "it is ambiguous without a day*")]
     [InlineData("2026-03-01 10:01 CST", "the zone CST is ambiguous*")]
-    [InlineData("2026-03-01 10:01 Europe/Nowhere", "the zone Europe/Nowhere is*")]
+    [InlineData("2026-03-01 10:01 Europe/Nowhere", "the zone Europe/Nowhere is unknown here (is tzdata installed?)*")]
     [InlineData("2025-10-26 02:30 Europe/Berlin", "it is ambiguous, because the clocks were set back*")]
     [InlineData("2026-03-29 02:30 Europe/Berlin", "there is no such time*")]
     [InlineData("2026-02-30 10:01Z", "there is no such time*")]

@@ -87,6 +87,7 @@ public sealed class ArchiveDamageTests
         var archive = new ArchivedCluster(1).UntilArchived();
         var name = archive.Store.Names("/bases/").Single();
         archive.Store.Objects[name][5] = 2;
+        System.Security.Cryptography.SHA256.HashData(archive.Store.Objects[name].AsSpan(..^32), archive.Store.Objects[name].AsSpan(^32));
 
         Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage($"{name} has format version 2, and this release reads version 1*");
     }

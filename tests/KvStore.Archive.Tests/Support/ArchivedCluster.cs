@@ -72,6 +72,24 @@ internal sealed class ArchivedCluster
         Of(member).Start(member.Node!, _ways[member], () => Keys);
     }
 
+    /// <summary>An idle member flushes its store, and so starts again with an empty queue.</summary>
+    public void RestartIdle(TestMember member)
+    {
+        Run(120);
+        member.Kill();
+        Start(member);
+    }
+
+    /// <summary>Writes the archive to a folder, for kvctl. Returns its URL.</summary>
+    public string SaveTo(string folder)
+    {
+        var url = "file://" + folder;
+        var files = Stores.ArchiveUrl.Parse(url).Open();
+        foreach (var (name, content) in Store.Objects)
+            files.TryCreate(name, content);
+        return url;
+    }
+
     public void Run(double seconds) => Cluster.Run(TimeSpan.FromSeconds(seconds));
 
     public Reply Do(CommandKind kind, IMessage request) => Cluster.AwaitOk(Leader, Leader.Propose(kind, request.ToByteArray()));

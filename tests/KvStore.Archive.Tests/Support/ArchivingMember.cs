@@ -53,13 +53,16 @@ public sealed class ArchivingMember : IAsyncLifetime
     public async Task<ProcessResult> CtlAsync(StringWriter output, params string[] words)
     {
         using var errors = new StringWriter();
+        var variables = new Dictionary<string, string> { ["KVCTL_COMMAND_TIMEOUT"] = "60s", ["KVCTL_DIAL_TIMEOUT"] = "60s" };
+        if (Server is not null && !words.Contains("--endpoints"))
+            variables["KVCTL_ENDPOINTS"] = Server.Endpoint;
         var environment = new CtlEnvironment
         {
             Input = TextReader.Null,
             Output = output,
             Errors = errors,
             HasTerminal = false,
-            Variables = new Dictionary<string, string> { ["KVCTL_ENDPOINTS"] = Server.Endpoint, ["KVCTL_COMMAND_TIMEOUT"] = "60s", ["KVCTL_DIAL_TIMEOUT"] = "60s" },
+            Variables = variables,
             AskPassword = static _ => "",
         };
         var code = await Ctl.Program.RunAsync([.. words.Select(GoText.Of)], environment, CancellationToken.None);

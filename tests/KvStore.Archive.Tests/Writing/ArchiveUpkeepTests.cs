@@ -119,6 +119,45 @@ public sealed class ArchiveUpkeepTests
         archive.Restore().Should().Be(archive.State);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DamageThatMergingFinds_CountsAsAGap_AndBringsABaseAtOnce_AlsoFromTheNextWriter(bool restarts)
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Write(4);
+        archive.Store.Objects[archive.Store.Names("/changes/")[^4]][150] ^= 1;
+        archive.Run(280);
+        archive.Cluster.Until(() => archive.Store.Names("/merged/").Count == 2, "the merge around the damage");
+        if (restarts)
+        {
+            archive.Leader.Kill();
+            archive.Start(archive.Cluster.Members[0]);
+        }
+
+        archive.Run(5);
+
+        archive.Restore().Should().Be(archive.State);
+        archive.Health(archive.Leader).Gaps.Should().Be(1);
+    }
+
+    [Fact]
+    public void ClockThatIsAMonthAheadForAMoment_DeletesNoBase_AndIsShownAfterwards()
+    {
+        var options = TenSeconds with { Retention = TimeSpan.FromDays(7), BaseInterval = TimeSpan.FromSeconds(3), DeletionGrace = TimeSpan.FromMinutes(4) };
+        var archive = new ArchivedCluster(1, options).UntilArchived();
+        archive.Write(10);
+        var bases = archive.Store.Names("/bases/");
+
+        archive.Of(archive.Leader).ClockError = TimeSpan.FromDays(30);
+        archive.Write(5);
+        archive.Of(archive.Leader).ClockError = TimeSpan.Zero;
+        archive.Write(1);
+
+        archive.Store.Names("/bases/").Should().Contain(bases);
+        archive.Health(archive.Leader).Problem.Should().Match("the archive's last change has the time 2026-03-31*");
+    }
+
     [Fact]
     public void ChangesLargerThanTheBase_BringANewOne()
     {

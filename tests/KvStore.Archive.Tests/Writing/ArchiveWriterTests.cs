@@ -182,6 +182,102 @@ public sealed class ArchiveWriterTests
         original.Store.Names("").Should().Equal(objects);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void CopyOfTheCluster_StaysRefused_WhenItsQueueNoLongerReachesTheArchivesEnd(int restarts)
+    {
+        var original = new ArchivedCluster(1).UntilArchived();
+        original.Write(2);
+        var objects = original.UntilArchived().Store.Names("");
+        var copy = new ArchivedCluster(1, store: original.Store, seed: 2);
+        copy.Leader.NextRequest();
+
+        for (var i = 0; i < restarts; i++)
+        {
+            copy.Write(4);
+            copy.RestartIdle(copy.Leader);
+        }
+
+        copy.Write(2);
+        copy.Health(copy.Leader).Problem.Should().Contain("has other changes than this member");
+        original.Store.Names("").Should().Equal(objects);
+        original.Write(1);
+        original.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void RestartsDuringAnOutage_LeaveAGap_AndAreNotTakenForACopy()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Write(1);
+        archive.UntilArchived();
+        for (var i = 0; i < 3; i++)
+        {
+            archive.IsStoreDown = true;
+            archive.Write(1);
+            archive.RestartIdle(archive.Leader);
+        }
+
+        archive.IsStoreDown = false;
+
+        archive.UntilArchived().Restore().Should().Be(archive.State);
+        archive.Health(archive.Leader).Gaps.Should().Be(1);
+    }
+
+    /// <summary>The member begins an archive in the empty mount point. Its next numbers are free in the real one: they were merged.</summary>
+    [Fact]
+    public void ArchiveIsMountedLate_TheBusyWriterFindsItsEnd()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried).UntilArchived();
+        archive.Write(20);
+        archive.Run(15);
+        var real = archive.Store.Copy();
+        archive.Leader.Kill();
+        archive.Store.Objects.Clear();
+        archive.Start(archive.Cluster.Members[0]);
+        archive.Write(2);
+
+        archive.Store.Objects.Clear();
+        foreach (var (name, content) in real.Objects)
+            archive.Store.Objects[name] = content;
+        archive.Write(4);
+
+        archive.UntilArchived().Restore().Should().Be(archive.State);
+    }
+
+    /// <summary>As in a rolling restart that turns the archive on: the follower does not know which entry was the last change.</summary>
+    [Fact]
+    public void FollowerThatRanWithoutTheArchive_LeavesNoGapInAnIdleCluster()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        var follower = archive.Cluster.Members.First(member => member != archive.Leader);
+        var withArchive = follower.BeforeStart;
+        follower.Kill();
+        follower.BeforeStart = static (platform, options) => (platform, options);
+        follower.Start();
+        archive.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("missing") });
+        follower.BeforeStart = withArchive;
+        archive.RestartIdle(follower);
+
+        archive.Run(60);
+
+        archive.Health(follower).Should().BeEquivalentTo(new { Gaps = 0, Lag = TimeSpan.Zero, IsWriter = false });
+        archive.ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void Backlog_IsUploadedInQuartersOfTheQueue()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.IsStoreDown = true;
+        archive.Write(10, valueBytes: 1000);
+        archive.IsStoreDown = false;
+
+        archive.UntilArchived().Store.Names("/changes/").Should().HaveCountLessThanOrEqualTo(5);
+        archive.ShouldBeWholeAndCurrent();
+    }
+
     [Fact]
     public void TwoHistoriesAtOneUrl_DoNotMix()
     {
@@ -194,14 +290,19 @@ public sealed class ArchiveWriterTests
         second.UntilArchived().ShouldBeWholeAndCurrent();
     }
 
-    [Fact]
-    public void LastSegmentIsDamaged_ANewSpanBegins()
+    [Theory]
+    [InlineData("empty")]
+    [InlineData("version")]
+    [InlineData("foreign")]
+    public void LastSegmentIsDamaged_ANewSpanBegins(string damage)
     {
         var archive = new ArchivedCluster(1);
         archive.Write(1);
         var member = archive.UntilArchived().Leader;
         member.Kill();
-        archive.Store.Objects[archive.Store.Names("/changes/")[^1]] = [];
+        var (objects, names) = (archive.Store.Objects, archive.Store.Names("/changes/"));
+        objects[names[^1]][5] ^= 2;
+        objects[names[^1]] = damage switch { "empty" => [], "foreign" => objects[names[0]], _ => objects[names[^1]] };
         archive.Start(member);
         archive.Write(2);
 

@@ -59,6 +59,43 @@ public sealed class EncryptionTests
         archive.ShouldBeWholeAndCurrent();
     }
 
+    [Fact]
+    public void Rotation_AddsNoLag()
+    {
+        var archive = new ArchivedCluster(1, Hurried, KeysOf('1')).UntilArchived();
+        archive.Run(60);
+        var (member, lag) = (archive.Leader, TimeSpan.Zero);
+        archive.Keys = KeysOf('2', '1');
+
+        archive.Cluster.Until(() => (lag = archive.Health(member).Lag) > TimeSpan.FromSeconds(1) || archive.Store.Names("/bases/").Count == 2, "a base");
+
+        lag.Should().BeLessThan(TimeSpan.FromSeconds(1));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void OldKey_MayGo_WhenVerifyPassesWithoutIt_WhichIsWhenItsLastBaseHasExpired(bool isBusy)
+    {
+        var options = Hurried with { Retention = TimeSpan.FromSeconds(20), UpkeepInterval = TimeSpan.FromSeconds(4) };
+        var archive = new ArchivedCluster(1, options, KeysOf('1')).UntilArchived();
+        var old = archive.Store.Names("/bases/").Single();
+        archive.Write(2);
+        archive.UntilArchived().Keys = KeysOf('2', '1');
+        if (isBusy)
+            archive.Write(6);
+        archive.Read(ArchiveVerification.Of, KeysOf('2')).Faults.Should().NotBeEmpty();
+
+        archive.Cluster.Until(() => !archive.Store.Objects.ContainsKey(old), "the old base has expired");
+
+        archive.Read(ArchiveVerification.Of, KeysOf('2')).Faults.Should().BeEmpty();
+        archive.Keys = KeysOf('2');
+        archive.RestartIdle(archive.Leader);
+        archive.Write(1);
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+        archive.Read(reader => reader.ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { }).Count()).Should().BePositive();
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -85,6 +122,7 @@ public sealed class EncryptionTests
 
         archive.UntilArchived().Restore().Should().Be(archive.State);
         archive.Health(archive.Leader).Gaps.Should().Be(0);
+        archive.Read(ArchiveVerification.Of).Faults.Should().BeEmpty();
         archive.Restore(new ArchiveMoment.AtTime(old.Time.AddSeconds(-0.1)), ArchiveKeys.None).Should().NotBeEmpty();
         Invoking(() => archive.Restore(new ArchiveMoment.AtTime(old.Time.AddSeconds(-0.1)))).Should().Throw<ArchiveException>().WithMessage("*is not encrypted*");
     }

@@ -55,7 +55,7 @@ internal static class MemoryShares
         };
     }
 
-    /// <summary>At least one request of etcd's largest size fits. The archive's other buffers take up to half as much again.</summary>
+    /// <summary>At least one request of etcd's largest size fits. The archive's other buffers take half as much again, and more only for a backlog or a large change.</summary>
     public static int ArchiveQueueBytes(this MemoryBudget budget) => (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
 
     public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) => peers with

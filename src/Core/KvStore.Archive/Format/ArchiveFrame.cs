@@ -80,8 +80,6 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         if (bytes.Length < HeaderBytes + FrameHash.Bytes)
             throw ArchiveException.Damaged(name, "it is cut short");
         var length = HeaderBytes + (long)BinaryPrimitives.ReadUInt32BigEndian(bytes[BodyLengthAt..]) + FrameHash.Bytes;
-        if (BinaryPrimitives.ReadUInt16BigEndian(bytes[4..]) is not Version and var version)
-            throw new ArchiveException($"{name} has format version {version}, and this release reads version {Version}; use a newer release");
         if (length > bytes.Length)
             throw ArchiveException.Damaged(name, "it is cut short");
         bytes = bytes[..(int)length];
@@ -89,6 +87,9 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         SHA256.HashData(bytes[..^FrameHash.Bytes], hash);
         if (!hash.SequenceEqual(bytes[^FrameHash.Bytes..]))
             throw ArchiveException.Damaged(name, "its SHA-256 hash does not match");
+        // After the hash, so that damage is not taken for a newer format. Every version keeps the length and the hash in their places.
+        if (BinaryPrimitives.ReadUInt16BigEndian(bytes[4..]) is not Version and var version)
+            throw new ArchiveException($"{name} has format version {version}, and this release reads version {Version}; use a newer release");
         return new ArchiveFrame(name, ReadHeader(bytes), content[..(int)length]);
     }
 

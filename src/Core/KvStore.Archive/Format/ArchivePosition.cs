@@ -12,6 +12,9 @@ public readonly record struct ArchivePosition(LogIndex Index, Revision Revision,
 /// <summary>An archive counts microseconds since 1970, in UTC.</summary>
 public static class ArchiveTimes
 {
+    /// <summary>An archive that ends further in the future has met a wrong clock. Times never fall, so later changes get that time, too.</summary>
+    public static readonly TimeSpan ClockErrorMax = TimeSpan.FromMinutes(1);
+
     private static readonly long MicrosMax = ToMicros(DateTime.MaxValue);
 
     /// <summary>RFC 3339, with every digit that is stored.</summary>

@@ -94,6 +94,11 @@ internal sealed class ArchiveCatalog
         return null;
     }
 
+    /// <summary>True if merging has passed over a segment from this number on. It does that only at damage (AR-5).</summary>
+    public bool HasUnmergedFrom(long number) =>
+        Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var place
+        && place < Changes.FindLastIndex(static listed => listed.IsMerged);
+
     private void Add(ListedObject listed, List<ListedChanges> changes)
     {
         Bytes += listed.Bytes;

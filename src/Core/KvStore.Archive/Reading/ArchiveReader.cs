@@ -37,6 +37,11 @@ public sealed class ArchiveReader : IDisposable
 
     internal ArchiveCatalog Catalog { get; private set; }
 
+    /// <summary>While true, frames in clear are opened in spite of the keys. Nothing proves who wrote them, so no restore sets it.</summary>
+    internal bool TakesClearFrames { get; set; }
+
+    internal bool HasTakenClearFrames { get; private set; }
+
     public ArchiveLineage ReadLineage()
     {
         var frame = ReadOne(ArchiveNames.OfHistory(History), FrameKind.History, 0);
@@ -54,6 +59,7 @@ public sealed class ArchiveReader : IDisposable
                 first = Math.Max(first, Catalog.Changes[at].First);
         }
 
+        first = Math.Min(first, Catalog.Bases is [var needing, ..] ? needing.Resume : first);
         first = Math.Max(first, Catalog.Changes.FindLast(listed => listed.End < from)?.Last ?? 0);
         FrameHeader? before = null;
         foreach (var segment in ReadChain(first, Catalog.LastNumber))
@@ -62,7 +68,7 @@ public sealed class ArchiveReader : IDisposable
             if (header.BeginsSpan && before is not null && before.End.Index != header.After && header.Time >= from)
                 onGap(before.Position, header.Position);
             before = header;
-            foreach (var change in header.Time < from ? [] : ReadChanges(segment))
+            foreach (var change in header.Time < from || IsRetired(segment) ? [] : ReadChanges(segment))
             {
                 if (change.At.Time > to)
                     yield break;
@@ -81,7 +87,7 @@ public sealed class ArchiveReader : IDisposable
         var frame = ReadOne(listed.Name, FrameKind.Base, listed.Resume);
         if (frame.Header.Position != listed.At || frame.Header.Span != listed.Span)
             throw ArchiveException.Foreign(listed.Name, "it was written under another name");
-        return (frame.Header, BaseManifest.Read(new BodyReader(listed.Name, _codec.Open(frame, _keys)), listed.At.Revision));
+        return (frame.Header, BaseManifest.Read(new BodyReader(listed.Name, Open(frame)), listed.At.Revision));
     }
 
     /// <summary>Each part is valid until the next.</summary>
@@ -96,7 +102,7 @@ public sealed class ArchiveReader : IDisposable
             var frame = ReadOne(ArchiveNames.OfPart(History, listed.Id, number), FrameKind.Part, number);
             if (frame.Hash != hashes[number])
                 throw ArchiveException.Foreign(frame.Source, $"it is not the part that {listed.Name} names");
-            yield return BasePart.Read(new BodyReader(frame.Source, _codec.Open(frame, _keys)), ref last, listed.At.Revision);
+            yield return BasePart.Read(new BodyReader(frame.Source, Open(frame)), ref last, listed.At.Revision);
         }
     }
 
@@ -118,7 +124,13 @@ public sealed class ArchiveReader : IDisposable
         }
     }
 
-    internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) => ArchivedChange.ReadAll(segment, _codec.Open(segment, _keys));
+    internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) => ArchivedChange.ReadAll(segment, Open(segment));
+
+    /// <summary>True if no base needs the segment, and its key is not given. It stays as long as others in its merged object are needed.</summary>
+    internal bool IsRetired(ArchiveFrame segment) => Catalog.Bases is [var oldest, ..] && segment.Header.Number < oldest.Resume
+        && !_keys.IsEmpty && !_keys.Has(segment.Header.KeyId);
+
+    internal bool IsInClear(ListedBase listed) => ReadOne(listed.Name, FrameKind.Base, listed.Resume).Header.KeyId == 0;
 
     internal List<ArchiveFrame> ReadSegments(ListedChanges listed) => TryReadSegments(listed) ?? throw ArchiveException.Missing(listed.Name);
 
@@ -167,6 +179,13 @@ public sealed class ArchiveReader : IDisposable
     private ArchiveException Missing(long first, long last) => ArchiveException.Missing(last <= first
         ? ArchiveNames.OfSegment(History, first)
         : $"{ArchiveNames.OfSegment(History, first)} up to {last:d16}, or the object in {ArchiveNames.Merged}/ with these numbers,");
+
+    private ReadOnlyMemory<byte> Open(ArchiveFrame frame)
+    {
+        var isTaken = TakesClearFrames && frame.Header.KeyId == 0 && !_keys.IsEmpty;
+        HasTakenClearFrames |= isTaken;
+        return _codec.Open(frame, isTaken ? ArchiveKeys.None : _keys);
+    }
 
     private ArchiveFrame ReadOne(string name, FrameKind kind, long number) =>
         ArchiveFrame.Split(name, Fetch(name) ?? throw ArchiveException.Missing(name), kind, History, number, number)[0];

@@ -70,16 +70,31 @@ public sealed class ArchiveReplay
 
         if (moment is ArchiveMoment.AtRevision or ArchiveMoment.AtIndex && moment.CompareTo(span.End) > 0)
             throw new ArchiveException($"{moment} is after the archive's end; {ranges}");
-        return new ArchiveReplay(reader, moment, span.Bases.FindLast(listed => moment.CompareTo(listed.At) >= 0)!, span);
+        var start = span.Bases.FindLast(listed => moment.CompareTo(listed.At) >= 0)!;
+        try
+        {
+            return new ArchiveReplay(reader, moment, start, span);
+        }
+        catch (ArchiveException fault) when (fault.IsDamage && start != span.Bases[0])
+        {
+            throw WithWayAround(fault, start);
+        }
     }
 
     /// <summary>Passes on every version and record up to the moment, oldest first. Their bytes are valid only during the call.</summary>
     public void Run(Action<ArchivedVersion> onVersion, Action<ArchivedRecord> onRecord)
     {
-        foreach (var part in _reader.ReadBase(_base))
+        try
         {
-            part.Versions.ForEach(onVersion);
-            part.Records.ForEach(onRecord);
+            foreach (var part in _reader.ReadBase(_base))
+            {
+                part.Versions.ForEach(onVersion);
+                part.Records.ForEach(onRecord);
+            }
+        }
+        catch (ArchiveException fault) when (fault.IsDamage && _base != _span.Bases[0])
+        {
+            throw WithWayAround(fault, _base);
         }
 
         foreach (var change in Changes())
@@ -115,4 +130,7 @@ public sealed class ArchiveReplay
             }
         }
     }
+
+    private static ArchiveException WithWayAround(ArchiveException fault, ListedBase damaged) =>
+        new($"{fault.Message}; to start from an older base, move {damaged.Name} out of the archive");
 }

@@ -16,11 +16,11 @@ public static class ArchiveRestore
     private const int SweepVersions = 4096;
 
     /// <summary>
-    /// The bump that takes a restored revision above all that clients can have seen. The index is added, so that members restored to
-    /// different positions get different revisions, and refuse each other (ADR 0039).
+    /// The bump that takes a restored revision above all that clients can have seen: to the time in microseconds, because an earlier restore
+    /// may have left no trace in this archive. So members that are not given the same bump refuse each other (ADR 0039).
     /// </summary>
-    public static long BumpAbove(Revision highest, ArchivePosition restored) =>
-        Math.Max(highest.Value - restored.Revision.Value, 0) + UnarchivedRevisions + (long)restored.Index.Value;
+    public static long BumpAbove(Revision highest, ArchivePosition restored, DateTime now) =>
+        Math.Max(Math.Max(highest.Value, restored.Revision.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now)) - restored.Revision.Value;
 
     /// <param name="replay">The moment.</param>
     /// <param name="store">An empty store. The caller must flush it.</param>

@@ -15,6 +15,9 @@ public sealed class ArchiveVerification
     /// <summary>Objects that are not part of the archive, and do no harm.</summary>
     public IReadOnlyList<string> Strangers => _reader.Catalog.Strangers;
 
+    /// <summary>True if there are keys, and objects from before the archive got one.</summary>
+    public bool IsPartlyInClear => _reader.HasTakenClearFrames;
+
     public int Bases { get; private set; }
 
     public long Changes { get; private set; }
@@ -26,16 +29,20 @@ public sealed class ArchiveVerification
         verification.Try(() => reader.ReadLineage());
         foreach (var span in ArchiveSpans.Of(reader))
         {
+            reader.TakesClearFrames = false;
+            verification.Try(() => reader.TakesClearFrames = reader.IsInClear(span.Bases[0]));
             for (var i = 0; i < span.Bases.Count; i++)
                 verification.Verify(span, span.Bases[i], i + 1 < span.Bases.Count ? span.Bases[i + 1] : null);
         }
 
         // What no replay has read: changes without a base, merged segments, and all that follows a fault.
+        reader.TakesClearFrames = true;
         var hasFaults = verification._faults.Count > 0;
         foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification._replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last)))
             verification.Try(() => verification.Decode(listed));
         foreach (var (covered, _) in catalog.Covered)
             verification.Try(() => reader.TryReadSegments(covered));
+        reader.TakesClearFrames = false;
         verification.Try(() => ArchiveReplay.To(reader, ArchiveMoment.Latest));
         return verification;
     }
@@ -64,7 +71,7 @@ public sealed class ArchiveVerification
     {
         foreach (var segment in _reader.TryReadSegments(listed) ?? [])
         {
-            foreach (var _ in _reader.ReadChanges(segment))
+            foreach (var _ in _reader.IsRetired(segment) ? [] : _reader.ReadChanges(segment))
                 continue;
         }
     }

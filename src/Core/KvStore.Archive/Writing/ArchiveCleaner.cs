@@ -86,14 +86,17 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             if (_verifiedBase != oldest.Name)
                 continue;
             // The bases go first: one without its changes would promise moments that are gone.
-            foreach (var expired in catalog.Bases[..kept])
+            // They have a grace, too, which does not depend on the date: that may be wrong for a moment.
+            var bases = catalog.Bases[..kept].FindAll(listed => IsDue(listed.Name));
+            var needed = catalog.Bases.Find(listed => !bases.Contains(listed))!.Resume;
+            foreach (var expired in bases)
             {
                 platform.Store.Delete(expired.Name);
                 platform.OnEvent(ArchiveEvent.Expired, expired.At.ToString());
                 yield return TimeSpan.Zero;
             }
 
-            foreach (var expired in changes.FindAll(listed => IsDue(listed.Name)))
+            foreach (var expired in changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed))
             {
                 platform.Store.Delete(expired.Name);
                 yield return TimeSpan.Zero;

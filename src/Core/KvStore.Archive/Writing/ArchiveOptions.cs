@@ -12,6 +12,9 @@ public sealed record ArchiveOptions
     /// <summary>The size at which a segment, a part or a merged object is full. About six are in memory at a time.</summary>
     public int ObjectBytes => QueueBytes / 16;
 
+    /// <summary>A segment takes a backlog up to this size. Uploads go one at a time, so it bounds the rate of changes.</summary>
+    public int SegmentBytesMax => QueueBytes / 4;
+
     /// <summary>The least time between two segments that are not full. It leaves half of the promised second for the upload.</summary>
     public TimeSpan SegmentInterval { get; init; } = TimeSpan.FromMilliseconds(450);
 

@@ -22,6 +22,9 @@ internal sealed class ArchiveUpkeep : IDisposable
     private Instant _roundDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
     private long _spanWithBase;
+    private long _baseLostTicks;
+    private long _gaps;
+    private string? _gapAfter;
     private long _failures;
     private long _writerFailures;
     private volatile string? _problem;
@@ -38,6 +41,12 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     /// <summary>The last span that is known to have a base. Any thread.</summary>
     public long SpanWithBase => Volatile.Read(ref _spanWithBase);
+
+    /// <summary>When a span that had a base was last found to need a new one. Any thread.</summary>
+    public DateTime BaseLostAt => new(Volatile.Read(ref _baseLostTicks), DateTimeKind.Utc);
+
+    /// <summary>How often damage was found to have cost moments. Any thread.</summary>
+    public long Gaps => Volatile.Read(ref _gaps);
 
     /// <summary>Any thread.</summary>
     public long Failures => Volatile.Read(ref _failures);
@@ -109,23 +118,35 @@ internal sealed class ArchiveUpkeep : IDisposable
             reader.Refresh();
         }
 
+        var damaged = _merger.LastDamaged;
         foreach (var pause in _merger.Run(reader.Catalog))
             yield return pause;
         reader.Refresh();
         foreach (var pause in _cleaner.Run(reader))
             yield return pause;
+        // If the newest base needs the damaged segment, the next round begins at once.
+        if (_merger.LastDamaged > damaged && reader.Catalog.Bases is [.., var newest])
+            OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
     }
 
     private bool IsBaseDue(ArchiveReader reader, FrameHeader end)
     {
         var catalog = reader.Catalog;
-        if (catalog.Bases.FindLast(listed => listed.Span == end.Span) is not { } newest || !IsUsable(reader, newest))
+        if (catalog.Bases.FindLast(listed => listed.Span == end.Span) is not { } newest)
         {
-            Volatile.Write(ref _spanWithBase, 0);
+            LoseBase();
+            return true;
+        }
+
+        if (KeyIfUsable(reader, newest) is not { } keyId)
+        {
+            OnDamageAfter(newest, isNeeded: true);
             return true;
         }
 
         Volatile.Write(ref _spanWithBase, end.Span);
+        if (keyId != _platform.Keys().CurrentId)
+            return true;
         var changedBytes = 0L;
         foreach (var listed in catalog.Changes)
             changedBytes += listed.First >= newest.Resume ? listed.Bytes : 0;
@@ -134,20 +155,37 @@ internal sealed class ArchiveUpkeep : IDisposable
             && (_feed.WallTime - newest.At.Time >= interval || changedBytes > Math.Max(catalog.BytesOf(newest), _options.BaseAfterBytes));
     }
 
-    /// <summary>False if a restore from the base would fail, as far as a listing shows, or would need a key that is to be retired.</summary>
-    private bool IsUsable(ArchiveReader reader, ListedBase listed)
+    private void OnDamageAfter(ListedBase listed, bool isNeeded)
+    {
+        if (_gapAfter != listed.Name)
+            Interlocked.Increment(ref _gaps);
+        _gapAfter = listed.Name;
+        if (isNeeded)
+            LoseBase();
+    }
+
+    private void LoseBase()
+    {
+        if (SpanWithBase == _writer.State.End?.Header.Span)
+            Volatile.Write(ref _baseLostTicks, _feed.WallTime.Ticks);
+        Volatile.Write(ref _spanWithBase, 0);
+    }
+
+    /// <summary>The ID of the base's key. Null if a restore from the base would fail, as far as a listing shows.</summary>
+    private ulong? KeyIfUsable(ArchiveReader reader, ListedBase listed)
     {
         try
         {
             var (header, manifest) = reader.ReadManifest(listed);
             if (reader.Catalog.FindMissing(listed, manifest) is { } missing)
                 throw ArchiveException.Missing(missing);
-            return header.KeyId == _platform.Keys().CurrentId && listed.Resume > _merger.LastDamaged && !_cleaner.IsUnreadable(listed);
+            var isUsable = listed.Resume > _merger.LastDamaged && !reader.Catalog.HasUnmergedFrom(listed.Resume) && !_cleaner.IsUnreadable(listed);
+            return isUsable ? header.KeyId : null;
         }
         catch (ArchiveException unreadable)
         {
             _platform.OnEvent(ArchiveEvent.FoundDamage, unreadable.Message);
-            return false;
+            return null;
         }
     }
 }

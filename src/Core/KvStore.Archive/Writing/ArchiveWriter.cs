@@ -12,7 +12,8 @@ namespace KvStore.Archive;
 /// AR-1: a segment is created only if its number is free, and names the hash of the one before it. So there is one chain, however many
 /// members believe that they write. A member that loses a number goes on from the winner's segment, because all apply the same results.
 /// AR-2: a number is free again when its segment is deleted, but only after <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts
-/// its idea of the end for half of that time, and then lists the segments again. The newest segment is never deleted.
+/// its idea of the end for half of that time, and then lists the segments again, even if its uploads succeed: the store may have been
+/// exchanged, as by a late mount. The newest segment is never deleted.
 /// AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs a base of its own.
 /// </remarks>
 internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) : IDisposable
@@ -108,6 +109,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
     private FeedState Compare(bool writes)
     {
         var feedState = _end is null ? FeedState.Gap : _cursor.Compare(_end.Header.End);
+        // After a start without an archive, a member cannot tell where its last change was. With the same revision, it leaves that to the leader.
+        if (feedState == FeedState.Gap && !writes && _cursor.Head.Last is { Mark: 0 } last && last.Revision == _end?.Header.End.Revision)
+            feedState = FeedState.Behind;
         // The oldest changes extend the archive, so a writer keeps those. With an outdated end, it would keep archived ones.
         feed.Ring.Keep(writes && !_mustLook && feedState != FeedState.Gap ? _cursor.Offset : null);
         var isWriter = writes && _isProbed && _end is not null;
@@ -159,8 +163,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
     private bool Write(FeedState feedState, NodeStatus status)
     {
         var keys = platform.Keys();
-        var beginsEncryption = _end is { Header.KeyId: 0 } && !keys.IsEmpty && feedState is FeedState.Archived or FeedState.Continues;
-        var isIdle = feedState is FeedState.Archived or FeedState.Behind && !beginsEncryption && _unanswered is null;
+        var changesKey = !keys.IsEmpty && feedState is FeedState.Archived or FeedState.Continues && _end!.Header.KeyId != keys.CurrentId;
+        var isIdle = feedState is FeedState.Archived or FeedState.Behind && !changesKey && _unanswered is null;
         if (_isStopping && isIdle)
             return false;
         if (_mustLook || (!isIdle && !TrustsEnd))
@@ -171,7 +175,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
             throw new ArchiveException($"{_end.Name} has changes that this leader lacks: it was replaced, or its data directory is an older copy");
         else if (!_isProbed)
             Probe();
-        else if ((_unanswered ??= isIdle ? null : Next(feedState, beginsEncryption, keys)) is { } segment)
+        else if ((_unanswered ??= isIdle ? null : Next(feedState, changesKey, keys)) is { } segment)
             Upload(segment);
         else
             return false;
@@ -182,7 +186,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
     {
         _differs = true;
         return new ArchiveException($"{_end!.Name} has other changes than this member: one of them comes from a copy of the data directory; "
-            + "stop the copy, or restart this cluster with another --archive-url");
+            + "this cluster archives nothing until it is restarted with another --archive-url");
     }
 
     /// <summary>Finds the archive's last segment.</summary>
@@ -236,14 +240,18 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
         _isProbed = true;
     }
 
-    private ArchiveFrame? Next(FeedState feedState, bool beginsEncryption, ArchiveKeys keys)
+    private ArchiveFrame? Next(FeedState feedState, bool changesKey, ArchiveKeys keys)
     {
+        var beginsEncryption = changesKey && _end!.Header.KeyId == 0;
         _body.Clear(2 * _options.ObjectBytes);
         FrameHeader? header = null;
         if (feedState == FeedState.Gap || beginsEncryption)
             header = _isStopping ? null : FirstOfSpan(beginsEncryption ? _end!.Header.End : feed.Head.Last);
+        // The newest segment is never deleted, and writers need its key. So an idle cluster adds an empty one.
+        else if (changesKey && feedState == FeedState.Archived)
+            header = _end!.Header with { Number = _end.Header.Number + 1, After = _end.Header.End.Index };
         else if (_isStopping || Now >= _segmentDue || _cursor.Head.Offset - _cursor.Offset >= _options.ObjectBytes)
-            header = _cursor.Take(_end!.Header, _body, _options.ObjectBytes);
+            header = _cursor.Take(_end!.Header, _body, _options.SegmentBytesMax);
         if (header is null)
             return null;
         header = header with { Previous = _end?.Hash ?? default };
@@ -280,7 +288,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed) :
             platform.OnEvent(ArchiveEvent.Gap, $"from {_end?.Header.Position.ToString() ?? "a lost object"} to {segment.Header.Position}");
         }
 
-        (_end, _lastNumber, _confirmed) = (SegmentEnd.Of(segment), segment.Header.Number, started);
+        (_end, _lastNumber) = (SegmentEnd.Of(segment), segment.Header.Number);
         _segmentDue = started + _options.SegmentInterval;
         OnSuccess();
     }

@@ -26,8 +26,8 @@ public sealed class Archiver : IDisposable
             var lacksBase = state.IsWriter && state.End!.Header.Span != _upkeep.SpanWithBase;
             // A follower has not looked since its last check.
             var lag = now - (state.BehindSince ?? now) - (state.HasDuty ? TimeSpan.Zero : _feed.Options.CheckInterval);
-            if (lacksBase && now - state.SpanSince > lag)
-                lag = now - state.SpanSince;
+            if (lacksBase && now - ArchiveTimes.Later(state.SpanSince, _upkeep.BaseLostAt) is var withoutBase && withoutBase > lag)
+                lag = withoutBase;
             return new ArchiveHealth
             {
                 History = _feed.History,
@@ -36,9 +36,9 @@ public sealed class Archiver : IDisposable
                 End = state.End?.Header.Position,
                 Problem = _feed.History == 0
                     ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release"
-                    : state.Problem ?? _upkeep.Problem ?? (lacksBase ? "waiting for a base" : null),
+                    : state.Problem ?? _upkeep.Problem ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
                 Failures = state.Failures + _upkeep.Failures,
-                Gaps = state.Gaps,
+                Gaps = state.Gaps + _upkeep.Gaps,
             };
         }
     }
@@ -70,6 +70,10 @@ public sealed class Archiver : IDisposable
         _upkeep.Dispose();
         _writer.Dispose();
     }
+
+    private static string? ClockProblem(SegmentEnd? end, DateTime now) => end?.Header.Time - now > ArchiveTimes.ClockErrorMax
+        ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
+        : null;
 }
 
 /// <summary>The archive as one member sees it.</summary>
@@ -91,6 +95,6 @@ public sealed record ArchiveHealth
     /// <summary>Failed attempts since the member's start.</summary>
     public required long Failures { get; init; }
 
-    /// <summary>Gaps that this member has left since its start.</summary>
+    /// <summary>Gaps that this member has left or found since its start.</summary>
     public required long Gaps { get; init; }
 }

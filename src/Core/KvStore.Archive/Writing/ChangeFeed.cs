@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Threading;
+using KvStore.Mvcc;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
@@ -22,11 +23,16 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
 {
     private const int StoredBytes = 3 * sizeof(ulong);
 
+    /// <summary>2^64 divided by the golden ratio. The high half of a product with it depends on all bits of the other factor.</summary>
+    private const ulong Scatter = 0x9E3779B97F4A7C15;
+
     private readonly ByteWriter _results = new();
     private ChangePoint _last;
+    private TermEnds _terms = new(default, []);
+    private TermEnds? _storedTerms;
     private ulong _history;
     private ulong _storedHistory;
-    private volatile FeedHead _head = new(0, default, LogIndex.Zero);
+    private volatile FeedHead _head = new(0, default, LogIndex.Zero, new(default, []));
     private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
 
     /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
@@ -51,17 +57,18 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
     public void OnStore(IOrderedStore store, LogIndex applied, Revision current)
     {
         var stored = new ByteWriter(StoredBytes);
-        _last = new ChangePoint(applied, 0, current);
+        (_last, _terms, _storedTerms) = (new ChangePoint(applied, 0, current), new TermEnds(MetaRecords.ReadConsistent(store).Term, []), null);
         if (store.TryGet(StoreKey, stored) && stored.WrittenSpan is { Length: StoredBytes } value
-            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value)
+            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value && TermEnds.Load(store) is { } terms)
         {
+            _terms = _storedTerms = terms;
             _last = new ChangePoint(
                 new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..])), BinaryPrimitives.ReadUInt64BigEndian(value[16..]), current);
         }
 
         _opened = new Opening(ArchiveLineage.Load(store), current);
         _storedHistory = _opened.Lineage.History;
-        _head = new FeedHead(Ring.End, _last, applied);
+        _head = new FeedHead(Ring.End, _last, applied, _terms);
     }
 
     public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
@@ -74,7 +81,11 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
         Check.That(isCommand, "only a command changes keys, leases, users or limits");
         ArchivedChange.WriteUser(_results, command.Caller);
         // Request IDs begin at a random number in each run of a member.
-        var point = new ChangePoint(entry.Index, ((command.Request.Value + entry.Term.Value) << 1) | 1, revision);
+        var entryMark = (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;
+        var termMark = _last.TermMark;
+        if (entry.Term != _terms.Current)
+            (_terms, termMark) = (_terms.Begin(entry.Term, _last), entryMark);
+        var point = new ChangePoint(entry.Index, ((ulong)termMark << 32) | entryMark, revision);
         if (fits)
             Ring.Offer(new QueuedChange(_last, point, ArchiveTimes.ToMicros(wallClock()), _results.WrittenCount), _results.WrittenSpan);
         _last = point;
@@ -93,7 +104,9 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
             _storedHistory = history;
         }
 
-        _head = new FeedHead(Ring.End, _last, applied);
+        if (!ReferenceEquals(_terms, _storedTerms))
+            (_storedTerms = _terms).Put(batch);
+        _head = new FeedHead(Ring.End, _last, applied, _terms);
     }
 
     private sealed record Opening(ArchiveLineage Lineage, Revision Revision)
@@ -102,5 +115,5 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
     }
 }
 
-/// <summary>The feed after a batch: the end of its ring, its last change, and its last entry.</summary>
-internal sealed record FeedHead(long Offset, ChangePoint Last, LogIndex Applied);
+/// <summary>The feed after a batch: the end of its ring, its last change, its last entry, and its earlier terms.</summary>
+internal sealed record FeedHead(long Offset, ChangePoint Last, LogIndex Applied, TermEnds Terms);

@@ -25,8 +25,8 @@ internal sealed class FeedCursor(ChangeFeed feed)
             return FeedState.Behind;
         var previous = next?.Previous ?? Head.Last;
         if (previous.Index > end.Index)
-            return Head.Last.Revision < end.Revision ? FeedState.Differs : FeedState.Gap;
-        var isSame = previous.Index == end.Index ? previous.Mark == end.Mark || previous.Mark == 0 || end.Mark == 0 : end.Mark == 0;
+            return Head.Last.Revision < end.Revision || Head.Terms.Excludes(end, Head.Last) ? FeedState.Differs : FeedState.Gap;
+        var isSame = previous.Index == end.Index ? previous.EntryMark == end.EntryMark || previous.Mark == 0 || end.Mark == 0 : end.Mark == 0;
         if (!isSame || previous.Revision != end.Revision)
             return FeedState.Differs;
         if (next is not { } change)

@@ -41,6 +41,7 @@ internal static class ArchiveCommands
                 [
                     Flag.Boolean("--delete-newer", "Also delete the keys that did not exist at that moment"),
                     Flag.Boolean("--dry-run", "Only show what differs between then and now"),
+                    Flag.Boolean("--other-cluster", "Write to the cluster even if the archive is that of another one"),
                     Flag.Repeated("--prefix", "Revert the keys with this prefix; can be repeated"),
                     .. MomentFlags(),
                     Flag.Boolean("--without-lease", "Put keys whose lease is gone without a lease, instead of skipping them"),

@@ -22,6 +22,8 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
         var to = call.Line.IsGiven("--to") ? archive.TimeOf("--to") : DateTime.MaxValue;
         if (from > to)
             throw new CtlException(ExitCode.BadArguments, "--from is after --to");
+        if (call.Line.IsGiven("--from") && ArchiveSpans.Of(archive.Reader) is [var oldest, ..] && from < oldest.Start.Time)
+            call.Errors.Write(WarningLine.Of("--from is before the archive begins; earlier changes may be missing", "archive-start", $"{oldest.Start}"));
         archive.ShowProgress(archive.Reader, archive.Reader.StoredBytes);
         foreach (var change in archive.Reader.ReadChanges(from, to, OnGap))
         {

@@ -146,7 +146,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         return ArchiveRestore.Run(_replay, store, reached =>
         {
             archive.ShowProgress(static () => "removing compacted versions");
-            return _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached);
+            return _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached, call.Environment.Time.GetUtcNow().UtcDateTime);
         }, call.Stopping.ThrowIfCancellationRequested);
     }
 

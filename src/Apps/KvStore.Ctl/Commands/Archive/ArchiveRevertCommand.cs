@@ -16,6 +16,9 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
     private const int TxnKeysMax = 64;
     private const int TxnBytesMax = 512 << 10;
 
+    private const int WaitsBeforeHalving = 10;
+    private static readonly TimeSpan RatePause = TimeSpan.FromMilliseconds(200);
+
     private int _written;
 
     public static async Task RunAsync(Invocation call)
@@ -26,13 +29,22 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             throw new CtlException(ExitCode.BadArguments, "archive revert command needs --prefix; --prefix \"\" means all keys");
         if (!flags.IsGiven("--to-time") && !flags.IsGiven("--to-revision") && !flags.IsGiven("--to-index"))
             throw new CtlException(ExitCode.BadArguments, "archive revert command needs --to-time, --to-revision or --to-index");
-        var (then, at) = await OpenedArchive.WithAsync(call, 1, archive =>
+        var (then, at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
         {
-            var replay = archive.Replay("--to-time", "--to-revision", "--to-index");
-            return (ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)), replay.Reached);
+            var replay = RevertSource.Find(call, archive);
+            return (ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)), replay.Reached, replay.IsAfterEnd);
         }).ConfigureAwait(false);
         var plan = new RevertPlan(call.Client, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"), call.Stopping);
         var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () => "comparing with the cluster").ConfigureAwait(false);
+        // What differs may have been written before the time, and exist nowhere but in the cluster.
+        if (isAfterEnd && steps.Exists(static step => step.Writes))
+        {
+            throw new CtlException(ExitCode.Error, $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
+                + $"wait until it has caught up, or use --to-index {at.Index} to undo all that came after its end");
+        }
+
+        foreach (var prefix in plan.EmptyPrefixes)
+            call.Errors.Write(WarningLine.Of("a prefix has no key, then or now", "prefix", prefix.ToStringUtf8()));
         var isDry = flags.GetValue<bool>("--dry-run");
         foreach (var step in steps.Where(step => isDry || !step.Writes))
             command.Print(step);
@@ -67,7 +79,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 
     private async Task WriteAllAsync(List<RevertStep> steps)
     {
-        for (var keysMax = TxnKeysMax; _written < steps.Count;)
+        for (var (keysMax, waits) = (TxnKeysMax, 0); _written < steps.Count;)
         {
             var bytes = 0L;
             var batch = steps.Skip(_written).Take(keysMax)
@@ -82,16 +94,28 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
                 keysMax = batch.Count / 2;
                 continue;
             }
+            catch (GrpcException refused) when (IsTooFast(refused))
+            {
+                // Other writers may never leave enough of the allowance for a large transaction.
+                keysMax = ++waits % WaitsBeforeHalving == 0 ? Math.Max(batch.Count / 2, 1) : keysMax;
+                await Task.Delay(RatePause, call.Stopping).ConfigureAwait(false);
+                continue;
+            }
 
             if (!answer.Succeeded)
                 throw new CtlException(ExitCode.Error, $"{Quote(FirstChanged(batch, answer))} was changed by somebody else meanwhile");
             batch.ForEach(Print);
-            _written += batch.Count;
+            (_written, waits) = (_written + batch.Count, 0);
         }
     }
 
     private static bool IsTooLarge(GrpcException refused) =>
         refused.Status.Message == EtcdErrors.TooManyOps.Text || refused.Status.Message == EtcdErrors.RequestTooLarge.Text;
+
+    /// <summary>Either rate of a prefix's limit. A refused write changes nothing.</summary>
+    private static bool IsTooFast(GrpcException refused) =>
+        refused.Status.Message.StartsWith("kvstore: rate limit exceeded", StringComparison.Ordinal)
+        || refused.Status.Message.StartsWith("kvstore: byte rate limit exceeded", StringComparison.Ordinal);
 
     private static TxnRequest TxnOf(List<RevertStep> steps)
     {

@@ -17,6 +17,8 @@ internal static class ArchiveVerifyCommand
         {
             foreach (var stranger in found.Strangers)
                 call.Errors.Write(WarningLine.Of("an object is not part of the archive, and is ignored", "object", stranger));
+            if (found.IsPartlyInClear)
+                call.Errors.Write(WarningLine.Of("some moments are not encrypted; read those without the key file", "history", name));
             foreach (var fault in found.Faults)
                 call.Errors.Write(GoText.Of(fault) + "\n");
             if (found.Faults.Count == 0)

@@ -79,11 +79,13 @@ internal sealed class OpenedArchive : IDisposable
     public ArchiveReader ReaderOf(ulong history) =>
         _readers.TryGetValue(history, out var reader) ? reader : _readers[history] = new ArchiveReader(_store, history, _keys);
 
-    /// <summary>The way to the moment that one of these flags names, or to the latest. Warns of a time after the archive's end.</summary>
-    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag)
+    /// <summary>The way to the moment that one of these flags names, or to the latest.</summary>
+    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) => Replay(MomentOf(timeFlag, revisionFlag, indexFlag));
+
+    public ArchiveMoment MomentOf(string timeFlag, string revisionFlag, string? indexFlag)
     {
         var line = _call.Line;
-        ArchiveMoment moment = new[] { timeFlag, revisionFlag, indexFlag }.Where(flag => flag is not null && line.IsGiven(flag)).ToList() switch
+        return new[] { timeFlag, revisionFlag, indexFlag }.Where(flag => flag is not null && line.IsGiven(flag)).ToList() switch
         {
             [] => ArchiveMoment.Latest,
             [var flag] when flag == timeFlag => new ArchiveMoment.AtTime(TimeOf(timeFlag)),
@@ -91,10 +93,17 @@ internal sealed class OpenedArchive : IDisposable
             [_] => new ArchiveMoment.AtIndex(new LogIndex((ulong)line.GetValue<long>(indexFlag!))),
             var flags => throw new CtlException(ExitCode.BadArguments, $"{string.Join(" and ", flags)} cannot be set at the same time, choose one"),
         };
+    }
+
+    /// <summary>Warns of a time after the archive's end.</summary>
+    public ArchiveReplay Replay(ArchiveMoment moment)
+    {
         var reader = Reader;
         var replay = ArchiveReplay.To(reader, moment);
         if (replay.IsAfterEnd)
             _call.Errors.Write(WarningLine.Of($"{moment} is after the archive's last change; using the last archived state", "archive-end", $"{replay.SpanEnd}"));
+        if (moment is ArchiveMoment.AtTime && replay.SpanEnd.Time - _call.Environment.Time.GetUtcNow().UtcDateTime > ArchiveTimes.ClockErrorMax)
+            _call.Errors.Write(WarningLine.Of("the archive has times in the future, so a clock was wrong; prefer a revision", "archive-end", $"{replay.SpanEnd}"));
         ShowProgress(reader, replay.ExpectedBytes);
         return replay;
     }
@@ -119,10 +128,17 @@ internal sealed class OpenedArchive : IDisposable
     public void ShowProgress(ArchiveReader reader, long expectedBytes) => _progress = () => string.Create(
         CultureInfo.InvariantCulture, $"{GoNumbers.Size((ulong)reader.BytesRead)} of about {GoNumbers.Size((ulong)Math.Max(expectedBytes, reader.BytesRead))} read");
 
-    public void Dispose()
+    /// <summary>The next reader lists the archive again.</summary>
+    public void CloseReaders()
     {
         foreach (var reader in _readers.Values)
             reader.Dispose();
+        _readers.Clear();
+    }
+
+    public void Dispose()
+    {
+        CloseReaders();
         _store.Dispose();
     }
 

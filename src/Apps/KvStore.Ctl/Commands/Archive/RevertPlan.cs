@@ -13,9 +13,12 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
 
     private readonly Dictionary<long, bool> _leasesAlive = [];
 
+    /// <summary>The prefixes without a key, then or now. They are probably mistyped.</summary>
+    public List<ByteString> EmptyPrefixes { get; } = [];
+
     /// <summary>
-    /// The differences, in the order in which their keys were created, and the newer keys last. So an owner in Kubernetes is back before
-    /// its dependents, which would otherwise be collected as garbage.
+    /// The differences. Deletions come first, and make room under a limit. The others are in the order in which their keys were created.
+    /// So an owner in Kubernetes is back before its dependents, which would otherwise be collected as garbage.
     /// </summary>
     /// <param name="then">The archived keys. It is emptied.</param>
     /// <param name="prefixes">None is a prefix of another.</param>
@@ -24,19 +27,28 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         var steps = new List<RevertStep>();
         foreach (var prefix in prefixes)
         {
+            var hasKeys = then.Keys.Any(key => key.Span.StartsWith(prefix.Span));
             await foreach (var now in ReadAsync(prefix).ConfigureAwait(false))
             {
+                hasKeys = true;
                 if (!then.Remove(now.Key, out var old))
                     steps.Add(new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision));
                 else if (old.Value != now.Value || (old.Lease != now.Lease && await IsAliveAsync(old.Lease).ConfigureAwait(false)))
                     steps.Add(await PutAsync(RevertAction.Change, old, now.ModRevision).ConfigureAwait(false));
             }
+
+            if (!hasKeys)
+                EmptyPrefixes.Add(prefix);
         }
 
         foreach (var old in then.Values)
             steps.Add(await PutAsync(RevertAction.Create, old, seenRevision: 0).ConfigureAwait(false));
         then.Clear();
-        return [.. steps.OrderBy(static step => step.Then?.CreateRevision ?? long.MaxValue).ThenBy(static step => step.Key, Comparer<ByteString>.Create(ArchivedKeys.Compare))];
+        return
+        [
+            .. steps.OrderBy(static step => step.Action == RevertAction.Delete ? 0 : step.Then?.CreateRevision ?? long.MaxValue)
+                .ThenBy(static step => step.Key, Comparer<ByteString>.Create(ArchivedKeys.Compare)),
+        ];
     }
 
     private async Task<RevertStep> PutAsync(RevertAction action, KeyValue old, long seenRevision)

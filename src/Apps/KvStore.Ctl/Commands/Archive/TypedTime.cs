@@ -77,9 +77,11 @@ internal static partial class TypedTime
         }
 
         // Abbreviations such as CST and IST mean several zones.
-        return text.Contains('/', StringComparison.Ordinal) && TimeZoneInfo.TryFindSystemTimeZoneById(text, out var place)
+        if (!text.Contains('/', StringComparison.Ordinal))
+            throw new FormatException($"the zone {text} is ambiguous or unknown; use Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin");
+        return TimeZoneInfo.TryFindSystemTimeZoneById(text, out var place)
             ? place
-            : throw new FormatException($"the zone {text} is ambiguous or unknown; use Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin");
+            : throw new FormatException($"the zone {text} is unknown here (is tzdata installed?); use Z for UTC, or an offset such as +01:00");
     }
 
     private static DateTime InUtc(DateOnly day, TimeOnly time, TimeZoneInfo zone) => day.ToDateTime(time) is var local && zone.IsAmbiguousTime(local)

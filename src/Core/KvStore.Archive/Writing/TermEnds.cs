@@ -1,0 +1,60 @@
+using System.Buffers.Binary;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>
+/// The last change of each earlier term. With them, a member can tell whether the archive ends at one of its own changes, also long after
+/// that has left the queue. A copy of the data directory elects a leader of its own, so the marks of its later terms differ. Immutable.
+/// </summary>
+/// <param name="Current">The term of the newest change.</param>
+/// <param name="Points">Oldest first. The first has no mark, so nothing is known up to it.</param>
+internal sealed record TermEnds(Term Current, ChangePoint[] Points)
+{
+    /// <summary>4 KiB, which are written once in a term.</summary>
+    private const int PointsMax = 256;
+    private const int PointBytes = 2 * sizeof(ulong);
+
+    private static ReadOnlySpan<byte> StoreKey => "mtermends"u8;
+
+    public static TermEnds? Load(IOrderedStore store)
+    {
+        var stored = new ByteWriter();
+        if (!store.TryGet(StoreKey, stored) || stored.WrittenCount % PointBytes != sizeof(ulong))
+            return null;
+        var points = new ChangePoint[stored.WrittenCount / PointBytes];
+        for (var i = 0; i < points.Length; i++)
+        {
+            var bytes = stored.WrittenSpan[(sizeof(ulong) + (i * PointBytes))..];
+            points[i] = new ChangePoint(
+                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(bytes)), BinaryPrimitives.ReadUInt64BigEndian(bytes[sizeof(ulong)..]), Revision.Zero);
+        }
+
+        return new TermEnds(new Term(BinaryPrimitives.ReadUInt64BigEndian(stored.WrittenSpan)), points);
+    }
+
+    public void Put(StoreBatch batch)
+    {
+        var value = new ByteWriter();
+        BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), Current.Value);
+        foreach (var point in Points)
+        {
+            BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), point.Index.Value);
+            BinaryPrimitives.WriteUInt64BigEndian(value.Take(sizeof(ulong)), point.Mark);
+        }
+
+        batch.Put(StoreKey, value.WrittenSpan);
+    }
+
+    public TermEnds Begin(Term next, ChangePoint last) =>
+        new(next, Points.Length < PointsMax ? [.. Points, last] : [Points[1] with { Mark = 0 }, .. Points.AsSpan(2), last]);
+
+    /// <summary>True if a change that is not after the member's last one is known to be none of the member's.</summary>
+    public bool Excludes(ChangePoint change, ChangePoint last)
+    {
+        var place = Array.FindIndex(Points, end => end.Index >= change.Index);
+        var own = (place < 0 ? last : Points[place]).TermMark;
+        return own != 0 && change.TermMark != 0 && own != change.TermMark;
+    }
+}
