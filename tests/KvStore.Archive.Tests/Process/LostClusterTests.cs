@@ -24,6 +24,7 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
     [InlineData("s3")]
     public async Task AllMembersAndDisksAreLost_TheArchiveHasAllButTheLastSecond(string kind)
     {
+        var rate = double.MaxValue;
         for (var round = 0; round < Rounds; round++)
         {
             using var folder = new TestFolder();
@@ -32,7 +33,10 @@ public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IC
             var lost = await RunUntilKilledAsync(folder.Combine("members"), archive, puts: (2 * PutsPerSecond) + Random.Shared.Next(PutsPerSecond));
             Directory.Delete(folder.Combine("members"), recursive: true);
             await RestoreAndCompareAsync(folder, archive, lost);
+            rate = Math.Min(rate, lost.Rate);
         }
+
+        Assert.SkipWhen(rate < 0.9 * PutsPerSecond, $"nothing promised was lost, but this machine reached only {rate:F0} of {PutsPerSecond} puts a second");
     }
 
     private static async Task<LostCluster> RunUntilKilledAsync(string folder, string[] archive, int puts)

@@ -180,7 +180,22 @@ public sealed class ArchiveRun
             World.Sometimes("a restored state was compared");
             _restored.Add((index, replay.Reached.Time));
         }
+
+        if (spans.Count > 0)
+            CompareByTime(reader, spans[_sampling.Below(spans.Count)]);
     });
+
+    /// <summary>A time selects the state after the last change that is not later, whichever base and clocks are involved.</summary>
+    private void CompareByTime(ArchiveReader reader, ArchiveSpan span)
+    {
+        var time = span.Start.Time.AddTicks((span.End.Time - span.Start.Time).Ticks * _sampling.Below(1000) / 1000);
+        var replay = ArchiveReplay.To(reader, new ArchiveMoment.AtTime(time));
+        var (state, reached) = (StateText.Of(replay), replay.Reached);
+        var isLast = !reader.ReadChanges(reached.Time, time, static (_, _) => { })
+            .Any(change => change.At.Index > reached.Index && change.At.Index <= replay.SpanEnd.Index);
+        if (reached.Time > time || !isLast || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index))))
+            World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
+    }
 
     private void Judge(Action<ArchiveReader> judge)
     {
