@@ -49,8 +49,14 @@ internal static class WriteOutcomes
     public static GrpcException AsUnknown(GrpcException failure) =>
         new(failure.Status with { Code = StatusCode.Unavailable }, failure.Trailers, failure) { Endpoint = failure.Endpoint, Detail = failure.Detail };
 
+    /// <summary>Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each time.</summary>
+    public static bool MayLast(GrpcException failure) =>
+        failure.InnerException is GrpcException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) } original
+        && original.Status.Message == failure.Status.Message;
+
     private static bool IsOfStore(string text) =>
-        text.StartsWith("etcdserver: ", StringComparison.Ordinal) || text.StartsWith("kvstore: ", StringComparison.Ordinal);
+        text.StartsWith("etcdserver: ", StringComparison.Ordinal) || text.StartsWith("kvstore: ", StringComparison.Ordinal)
+        || text == GrpcTexts.OutOfMemory;
 
     private static bool NamesSizeOf(IMessage request, string text) => text.StartsWith(
         string.Create(CultureInfo.InvariantCulture, $"grpc: received message larger than max ({request.CalculateSize()} vs. "), StringComparison.Ordinal);

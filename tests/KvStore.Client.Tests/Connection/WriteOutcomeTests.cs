@@ -17,6 +17,7 @@ public sealed class WriteOutcomeTests
     [InlineData(StatusCode.ResourceExhausted, "grpc: received message larger than max (900 vs. 7)", false)]
     [InlineData(StatusCode.ResourceExhausted, "grpc: received message larger than max (12 vs. 7)", true)]
     [InlineData(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", true)]
+    [InlineData(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory, true)]
     [InlineData(StatusCode.Unknown, "etcdserver: too many requests", true)]
     [InlineData(StatusCode.DataLoss, "etcdserver: corrupt cluster", true)]
     [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", true)]
@@ -37,6 +38,32 @@ public sealed class WriteOutcomeTests
         using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], SendBytesMax = 100, ReceiveBytesMax = 100 });
         (await Awaiting(() => client.Kv.PutAsync("key", new byte[200])).Should().ThrowAsync<GrpcException>()).Which.Code.Should().Be(StatusCode.ResourceExhausted);
         (await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>()).Which.Code.Should().Be(StatusCode.Unavailable);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Grant_OfAnIdThatExists_TakesThatLeaseOnlyAfterAnAttemptInDoubt(bool isInDoubt)
+    {
+        var asked = new List<long>();
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .Unary(ScriptedMember.Grant, (request, _) =>
+            {
+                asked.Add(request.ID);
+                if (request.ID != asked[0])
+                    return new LeaseGrantResponse { ID = request.ID, TTL = 60 };
+                throw ScriptedMember.Refusal(isInDoubt && asked.Count == 1
+                    ? new GrpcStatus(StatusCode.Unavailable, "etcdserver: request timed out")
+                    : new GrpcStatus(StatusCode.FailedPrecondition, "etcdserver: lease already exists"));
+            })
+            .Duplex(ScriptedMember.KeepAlive, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                await responses.WriteAsync(new LeaseKeepAliveResponse { ID = requests.Current.ID, TTL = 60 });
+            }));
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], SilenceTimeout = null, CallTimeout = Limits.Patience });
+        var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
+        (lease.Value == asked[0]).Should().Be(isInDoubt);
     }
 
     [Fact]

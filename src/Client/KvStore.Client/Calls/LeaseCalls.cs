@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
 using KvStore.Primitives;
@@ -17,6 +18,9 @@ public sealed class LeaseCalls : ILeaseCalls
 
     /// <summary>The longest lease that etcd grants, about 285 years.</summary>
     private const long TtlSecondsMax = 9_000_000_000;
+
+    /// <summary>IDs that one grant tries. A second one is needed only if a proxy has repeated the request, or after a long outage.</summary>
+    private const int IdsMax = 3;
 
     private const string Service = "/etcdserverpb.Lease/";
     private readonly CallSender _sender;
@@ -154,7 +158,7 @@ public sealed class LeaseCalls : ILeaseCalls
     /// </summary>
     internal async Task<LeaseGrantResponse> GrantOwnedAsync(long seconds, CancellationToken cancellationToken)
     {
-        var request = new LeaseGrantRequest { TTL = seconds, ID = Random.Shared.NextInt64(1, long.MaxValue) };
+        var request = new LeaseGrantRequest { TTL = seconds, ID = NewId() };
         var isInDoubt = false;
         var granting = _sender.CleanUps.LingerAsync(ending => GrantOnceAsync(request, () => isInDoubt = true, ending), cancellationToken);
         try
@@ -206,20 +210,26 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
+    /// <summary>Not from <see cref="Random"/>, whose state is copied with a process: two clones of a machine would draw the same IDs.</summary>
+    private static long NewId() => Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
+
     private async Task<LeaseGrantResponse> GrantOnceAsync(LeaseGrantRequest request, Action onDoubt, CancellationToken cancellationToken)
     {
-        while (true)
+        for (var ids = 1; ; ids++, request.ID = NewId())
         {
+            var mayBeOwn = false;
             try
             {
-                return await _sender.WriteIdempotentAsync(Service + "LeaseGrant", request, LeaseGrantResponse.Parser, onDoubt, cancellationToken)
-                    .ConfigureAwait(false);
+                return await _sender.WriteIdempotentAsync(
+                    Service + "LeaseGrant", request, LeaseGrantResponse.Parser, onDoubt + (() => mayBeOwn = true), cancellationToken).ConfigureAwait(false);
             }
-            catch (GrpcException exists) when (exists.Status.Message == EtcdErrors.LeaseExists.Text)
+            catch (GrpcException exists) when (exists.Status.Message == EtcdErrors.LeaseExists.Text && (mayBeOwn || ids < IdsMax))
             {
-                // An earlier attempt has created it. A renewal gives it its full time, and tells that time.
+                if (!mayBeOwn)
+                    continue;
             }
 
+            // An earlier attempt has created it. A renewal gives it its full time, and tells that time.
             try
             {
                 var renewed = await KeepAliveOnceAsync(request.ID, cancellationToken).ConfigureAwait(false);
@@ -227,8 +237,7 @@ public sealed class LeaseCalls : ILeaseCalls
             }
             catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
             {
-                // The old ID may belong to a revocation that is still on its way.
-                request.ID = Random.Shared.NextInt64(1, long.MaxValue);
+                // The next attempt has a new ID, because the old one may belong to a revocation that is still on its way.
             }
         }
     }

@@ -75,7 +75,8 @@ internal sealed class QueuePlace
         {
             if (!_isTaken)
                 _condemnedUpTo = Math.Max(_condemnedUpTo, created);
-            return created <= _condemnedUpTo;
+            // Not even a revision below the mark is safe: after a restore, the user's new key has one.
+            return !_isTaken;
         }
     }
 

@@ -17,6 +17,9 @@ namespace KvStore.Client;
 /// </remarks>
 internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
+    /// <summary>Repeats of a write after errors that are no outage, such as an answer that is too large. Enough for a reset stream. A guess.</summary>
+    private const int LastingRepeatsMax = 4;
+
     private readonly KvCalls _kv = session.Client.Kv;
     private readonly KeyRange _line = KeyRange.Prefix(PrefixOf(name));
     private QueuePlace _place = null!;
@@ -150,7 +153,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             try
             {
-                var read = await _kv.RangeAsync(new RangeRequest { Key = Key }, session.Lost).ConfigureAwait(false);
+                var read = await _kv.RangeAsync(WithoutValue(), session.Lost).ConfigureAwait(false);
                 if (read.Kvs is [var stray] && _place.TryCondemn(stray.CreateRevision))
                     await DeleteIfAsync(stray.CreateRevision, session.Lost).ConfigureAwait(false);
                 var later = new WatchOptions { From = new Revision(read.Header.Revision).Next, IgnoresDeletes = true };
@@ -195,11 +198,14 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             Compare = { new SessionQueueEntry(Key, new Revision(created)).IsHeld.Compare },
             Success = { Operation.Delete(KeyRange.One(Key)).Request },
-            Failure = { Operation.Get(Key).Request },
+            Failure = { new RequestOp { RequestRange = WithoutValue() } },
         };
         var answer = await _kv.TxnIdempotentAsync(request, onDoubt: null, cancellationToken).ConfigureAwait(false);
         return answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.CreateRevision;
     }
+
+    /// <summary>A key must be deleted even if its value is too large to receive.</summary>
+    private RangeRequest WithoutValue() => new() { Key = Key, KeysOnly = true };
 
     private RequestOp Put(KvBytes value) => Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
 
@@ -212,7 +218,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
 
     private async Task<T> RepeatAsync<T>(Func<Task<T>> act, bool outlastsTimeout, CancellationToken cancellationToken)
     {
-        for (var pauses = 0; ; pauses++)
+        for (int pauses = 0, lasting = 0; ; pauses++)
         {
             try
             {
@@ -220,6 +226,8 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             }
             catch (GrpcException away) when (away.Code == StatusCode.Unavailable || (outlastsTimeout && away.Code == StatusCode.DeadlineExceeded))
             {
+                if (WriteOutcomes.MayLast(away) && ++lasting > LastingRepeatsMax)
+                    throw;
                 await PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
             }
         }

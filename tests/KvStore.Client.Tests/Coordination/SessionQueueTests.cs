@@ -1,0 +1,38 @@
+using KvStore.Grpc;
+
+namespace KvStore.Client.Tests;
+
+/// <summary>The queue of locks and elections after errors that do not pass.</summary>
+[Collection(MembersCollection.Name)]
+public sealed class SessionQueueTests(Members members)
+{
+    public static TheoryData<string> Both => Members.Both;
+
+    [Theory]
+    [MemberData(nameof(Both))]
+    public async Task Campaign_WhoseAnswerIsAlwaysTooLarge_Fails_AndLeavesTheQueue(string which)
+    {
+        using var scratch = new Scratch(members, which);
+        using var whole = new KvClient(scratch.Whole.Options with { ReceiveBytesMax = 1000 });
+        await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(TimeSpan.FromHours(1));
+
+        var failed = await Awaiting(() => session.CampaignAsync("election", new byte[2000], Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>();
+
+        failed.WithInnerException<GrpcException>().Which.Code.Should().Be(StatusCode.ResourceExhausted);
+        await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.All) == 0);
+        session.Lost.IsCancellationRequested.Should().BeFalse();
+    }
+
+    /// <summary>After a restore, the key of the next use has a lower revision than the one that was released.</summary>
+    [Fact]
+    public void Place_ThatIsTaken_AllowsNoDeletion_AlsoOfALowerRevision()
+    {
+        var place = new QueuePlace();
+        place.TryTake();
+        place.Release(created: 1000);
+        place.TryTake();
+        place.TryCondemn(501).Should().BeFalse();
+        place.Release(created: 501);
+        place.TryCondemn(501).Should().BeTrue();
+    }
+}
