@@ -104,7 +104,8 @@ public sealed class ConfigurationFailureTests
                 // The stream stays open until the client ends it.
                 await requests.MoveNext(call.CancellationToken);
             }));
-        using var root = Build(member.Endpoint, TimeProvider.System, onFailure: null);
+        var failures = new ConcurrentQueue<Exception>();
+        using var root = Build(member.Endpoint, TimeProvider.System, failures.Enqueue);
         (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(6);
         var seen = new ConcurrentQueue<string?>();
         using var listening = ChangeToken.OnChange(root.GetReloadToken, () => seen.Enqueue(root["Name"]));
@@ -113,6 +114,35 @@ public sealed class ConfigurationFailureTests
         (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(reloaded + 1);
         await UntilNameAsync(root, "newest");
         seen.Should().NotContain("from the old watch");
+        failures.OfType<CompactedException>().Should().HaveCount(reloaded < 5 ? 1 : 0);
+    }
+
+    /// <summary>Method: the first watch brings revision 9. Then all are refused until the keys are read again, at the given revision.</summary>
+    [Theory]
+    [InlineData(7, 1)]
+    [InlineData(9, 0)]
+    public async Task Read_AfterALongOutage_ReportsALowerRevision(long revision, int reports)
+    {
+        var (reads, streams, failures) = (0, 0, new ConcurrentQueue<Exception>());
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .Unary(ScriptedMember.Range, (_, _) => ++reads == 1 ? Held(5, "first") : Held(revision, "read again"))
+            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                if (++streams == 1)
+                {
+                    await responses.WriteAsync(new WatchResponse { Header = new() { Revision = 5 }, Created = true });
+                    await responses.WriteAsync(new WatchResponse { Header = new() { Revision = 9 }, Events = { new Event { Kv = Name(9, "changed") } } });
+                }
+
+                if (reads == 1)
+                    throw ScriptedMember.Refusal(NoLeader);
+                await requests.MoveNext(call.CancellationToken);
+            }));
+        using var root = Build(member.Endpoint, new SkippedPauses(), failures.Enqueue);
+        await UntilNameAsync(root, "read again");
+        failures.OfType<CompactedException>().Select(static replaced => (replaced.IsStoreReplaced, replaced.Message))
+            .Should().Equal(Enumerable.Repeat((true, "kvstore: the store was restored or emptied: its revision went back from 9 to 7"), reports));
     }
 
     [Fact]

@@ -34,11 +34,27 @@ public sealed class ReplacedStoreTests
 
         var ended = (await Awaiting(() => watch.ReadAsync(Limits.Patient()).AsTask()).Should().ThrowExactlyAsync<CompactedException>()).Which;
         (ended.IsStoreReplaced, ended.Message).Should().Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
-        await log.UntilAsync("Warning: The store's revision went back from 6 to 1");
+        await log.UntilAsync($"Warning: Ending the watches: {ended.Message}");
         await Until.TrueAsync(() => Task.FromResult(root["Old"] is null));
         failures.OfType<CompactedException>().Should().ContainSingle().Which.IsStoreReplaced.Should().BeTrue();
         await client.Kv.PutAsync("app/New", "new");
         await Until.TrueAsync(() => Task.FromResult(root["New"] == "new"));
+    }
+
+    [Fact]
+    public async Task Cancellation_ByAProxy_IsLogged()
+    {
+        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+        {
+            await requests.MoveNext(call.CancellationToken);
+            await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 9 }, Created = true });
+            await responses.WriteAsync(Protocol.ReplacedStore.Cancellation(new ResponseHeader { Revision = 3 }, seen: 9));
+            await requests.MoveNext(call.CancellationToken);
+        }));
+        using var log = new KeptLog();
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], LoggerFactory = log });
+        await Awaiting(() => client.Watch.WatchAsync("key", null, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
+        await log.UntilAsync("Warning: Ending the watches: kvstore: the store was restored or emptied: its revision went back from 9 to 3");
     }
 
     /// <summary>Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.</summary>

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using KvStore.Grpc;
 using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
@@ -105,6 +107,62 @@ public sealed class SharedStreamTests(Members members)
         var put = await client.Kv.PutAsync("own/key", "1");
         foreach (var watch in old.Concat(fresh))
             (await watch.ReadAsync(Limits.Patient())).Revision.Should().Be(put.Revision);
+    }
+
+    /// <summary>
+    /// Method: each token serves one round of watches. The member confirms at revision 5, reports progress up to 50, and sends an event to each
+    /// watch that continues from there. So a watch that moves without asking for progress gets none, as if it had met a compaction.
+    /// </summary>
+    [Fact]
+    public async Task LastingWatches_OfManyTokens_MoveToFewStreams()
+    {
+        var (tokens, valid, streams) = (0, 1, 0);
+        var starts = new ConcurrentBag<long>();
+        await using var member = await ScriptedMember.StartAsync(service => service
+            .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = $"{valid}-{Interlocked.Increment(ref tokens)}" })
+            .Unary(ScriptedMember.Range, (_, _) => new RangeResponse { Header = new() { Revision = 51 } })
+            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                Interlocked.Increment(ref streams);
+                try
+                {
+                    while (await requests.MoveNext(call.CancellationToken))
+                    {
+                        var isValid = call.RequestHeaders.GetValue("token")!.StartsWith($"{valid}-", StringComparison.Ordinal);
+                        foreach (var answer in AnswersTo(requests.Current, isValid))
+                            await responses.WriteAsync(answer);
+                    }
+                }
+                finally
+                {
+                    Interlocked.Decrement(ref streams);
+                }
+            }));
+        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], User = "user", Password = "secret" });
+        var oldest = await client.Watch.StartAsync("key", null, Limits.Patient());
+
+        for (; valid < 12; valid++)
+            await StartAsync(client, Neighbours, "key");
+
+        await Until.TrueAsync(() => Task.FromResult(Volatile.Read(ref streams) <= 12));
+        (await oldest.ReadAsync(Limits.Patient())).Events.Should().ContainSingle();
+        starts.Should().NotContain(6);
+
+        IEnumerable<WatchResponse> AnswersTo(WatchRequest request, bool isValid)
+        {
+            if (request.ProgressRequest is not null)
+                return [new() { Header = new() { Revision = 50 }, WatchId = -1 }];
+            if (request.CreateRequest is not { } create)
+                return [];
+            if (!isValid)
+                return [new() { Header = new(), WatchId = -1, Created = true, Canceled = true, CancelReason = "etcdserver: invalid auth token" }];
+            starts.Add(create.StartRevision);
+            var confirmation = new WatchResponse { Header = new() { Revision = 5 }, WatchId = create.WatchId, Created = true };
+            var change = new Protocol.Mvcc.Event { Kv = new() { ModRevision = 51 } };
+            return create.StartRevision == 51
+                ? [confirmation, new() { Header = new() { Revision = 51 }, WatchId = create.WatchId, Events = { change } }]
+                : [confirmation];
+        }
     }
 
     /// <summary>The watches end with their client.</summary>

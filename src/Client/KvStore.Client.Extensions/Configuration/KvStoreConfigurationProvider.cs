@@ -28,6 +28,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private Task _follower = Task.CompletedTask;
     private volatile ILogger? _log;
 
+    // The revision of the last read or batch.
+    private Revision _seen;
+
     /// <param name="options">Which keys to read.</param>
     /// <param name="shared">The application's client. Null: the provider makes its own.</param>
     internal KvStoreConfigurationProvider(KvStoreConfigurationOptions options, IKvClient? shared = null)
@@ -47,7 +50,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     /// <exception cref="GrpcException">The cluster refused the read or did not answer in time, and the source is not optional.</exception>
     public override void Load()
     {
-        GrpcException? failure = null;
+        Exception? failure = null;
         var isNew = false;
         // Revisions cannot tell which data is newer, because a restored cluster may have a lower one. So the lock is held during the read: no batch is
         // applied meanwhile, and a new watch continues from the revision of the read.
@@ -57,7 +60,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             try
             {
                 // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the caller's synchronization context.
-                loaded = Replace(Task.Run(ReadInTimeAsync).GetAwaiter().GetResult());
+                var held = Task.Run(ReadInTimeAsync).GetAwaiter().GetResult();
+                (failure, isNew) = (Replacement(held), true);
+                loaded = Replace(held);
             }
             catch (GrpcException failed) when (_options.IsOptional)
             {
@@ -153,6 +158,13 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private Task<RangeResult> ReadAsync(CancellationToken cancellationToken) =>
         _client.Kv.GetRangeAsync(KeyRange.Prefix(_options.Prefix), cancellationToken: cancellationToken);
 
+    /// <summary>Null unless the store has gone back. A watch cannot tell that if it has ended in the outage.</summary>
+    private CompactedException? Replacement(RangeResult held)
+    {
+        lock (_gate)
+            return held.Revision < _seen ? new CompactedException(held.Revision, _seen) : null;
+    }
+
     /// <summary>Replaces the configuration by these keys, and returns their revision.</summary>
     private Revision Replace(RangeResult held)
     {
@@ -161,7 +173,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
             Keep(entry);
         Data = Settings(kept: [], _keys.Values);
         LastFailure = null;
-        return held.Revision;
+        return _seen = held.Revision;
     }
 
     private void RestartFollower(Revision? loaded)
@@ -180,6 +192,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
 
     private async Task FollowAsync(Revision? loaded, CancellationToken stop)
     {
+        var isReported = false;
         while (!stop.IsCancellationRequested)
         {
             try
@@ -187,6 +200,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 if (loaded is not { } revision)
                 {
                     var held = await ReadAsync(stop).ConfigureAwait(false);
+                    // After a reload, this read may be older than the settings.
+                    if (!isReported && Replacement(held) is { } replaced && !stop.IsCancellationRequested)
+                        Report(replaced, isNew: true);
                     lock (_gate)
                     {
                         stop.ThrowIfCancellationRequested();
@@ -196,13 +212,14 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                     Publish();
                 }
 
-                loaded = null;
+                (loaded, isReported) = (null, false);
                 await WatchAsync(revision, stop).ConfigureAwait(false);
             }
             catch (CompactedException missed)
             {
                 // The watch missed changes, so all keys are read again.
-                if (missed.IsStoreReplaced)
+                isReported = missed.IsStoreReplaced;
+                if (isReported)
                     Report(missed, isNew: true);
             }
             catch (Exception failed)
@@ -258,6 +275,7 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 _keys.Remove(change.Key);
         }
 
+        _seen = batch.Revision;
         Data = Settings(Data.Where(setting => !changed.Contains(setting.Key)), _keys.Values.Where(key => changed.Contains(key.Path)));
     }
 

@@ -36,6 +36,6 @@ internal static partial class ClientLog
     [LoggerMessage(10, LogLevel.Warning, "Cannot release the lease {Lease}, or one of its locks; it stays until the lease expires: {Reason}")]
     public static partial void CleanUpFailed(this ILogger log, LeaseId lease, string reason);
 
-    [LoggerMessage(11, LogLevel.Warning, "The store's revision went back from {Seen} to {Revision}, so it was restored or emptied; ending its watches")]
-    public static partial void StoreReplaced(this ILogger log, long seen, long revision);
+    [LoggerMessage(11, LogLevel.Warning, "Ending the watches: {Reason}")]
+    public static partial void StoreReplaced(this ILogger log, string reason);
 }

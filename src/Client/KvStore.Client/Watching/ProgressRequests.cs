@@ -21,6 +21,8 @@ internal sealed class ProgressRequests
         return _waiting.Count == 1 && !_waiting[watch].AsksAgain;
     }
 
+    public bool Contains(Subscription watch) => _waiting.ContainsKey(watch);
+
     public void Remove(Subscription watch) => _waiting.Remove(watch);
 
     public void OnSent() => _open = Math.Min(_open + 1, OpenMax);
@@ -37,7 +39,7 @@ internal sealed class ProgressRequests
             if (skips > 0 || asksAgain)
                 _waiting[watch] = skips > 0 ? (skips - 1, asksAgain) : (_open, false);
             else
-                watch.WantsProgress = !_waiting.Remove(watch);
+                _waiting.Remove(watch);
         }
 
         return answered;

@@ -27,6 +27,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     private readonly CancellationTokenSource _closing = new();
     private RefusedToken? _refused = refused;
     private Connection? _connection;
+    private bool _isRetiring;
 
     public bool RequiresLeader => requiresLeader;
 
@@ -39,7 +40,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         watch.Stream = this;
         _watches.Add(watch);
         _connection?.Create(watch);
-        // A stream that has been empty is sealed, so this happens once.
+        // A stream that has been empty is forgotten, so this happens once.
         if (_watches.Count == 1)
             ThreadPool.UnsafeQueueUserWorkItem(static stream => _ = stream.RunAsync(), this, preferLocal: false);
     }
@@ -51,7 +52,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         _watches.Remove(watch);
         if (_watches.Count > 0)
             return;
-        _streams.Seal(this);
+        _streams.Forget(this);
         _ = _closing.CancelAsync();
     }
 
@@ -64,6 +65,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         if (!connection.RepeatsProgress)
             _ = Task.Run(() => RepeatProgressAsync(connection));
         connection.RepeatsProgress = true;
+    }
+
+    /// <summary>Moves all watches to other streams. Each waits for progress first, because the start of a quiet watch may have been compacted.</summary>
+    public void Retire()
+    {
+        _isRetiring = true;
+        foreach (var watch in _watches)
+            RequestProgress(watch);
     }
 
     private async Task RunAsync()
@@ -145,27 +154,26 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         connection.WasAnswered = true;
         connection.Revision = Math.Max(connection.Revision, answer.Header?.Revision ?? 0);
         if (answer.Created)
-            OnCreated(connection, answer);
+            connection.Creates.OnAnswer(answer).ForEach(created => OnCreated(connection, created.Watch, created.Answer));
         else if (answer is { WatchId: NoWatch, Canceled: false })
             OnProgress(connection, answer);
         else if (connection.Confirmed.GetValueOrDefault(answer.WatchId) is { Owner: { } watch } atMember && atMember.Join(answer) is { } whole)
         {
             // A proxy may answer a request for progress with a notification for each watch.
-            if (whole.Events.Count == 0)
+            if (whole is { Events.Count: 0, Canceled: false })
             {
                 connection.Progress.Remove(watch);
-                watch.WantsProgress = false;
+                OnProgress(connection, watch, whole);
             }
-
-            _streams.Deliver(watch, whole);
+            else
+            {
+                _streams.Deliver(watch, whole);
+            }
         }
     }
 
-    /// <summary>Members confirm and refuse watches in the order of the requests.</summary>
-    private void OnCreated(Connection connection, WatchResponse answer)
+    private void OnCreated(Connection connection, MemberWatch atMember, WatchResponse answer)
     {
-        if (!connection.Unconfirmed.TryDequeue(out var atMember))
-            return;
         if (!answer.Canceled)
             connection.Confirm(atMember, answer.WatchId);
         if (atMember.Owner is not { } watch)
@@ -180,16 +188,31 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         }
 
         _streams.Deliver(watch, answer);
-        if (watch.WantsProgress)
+        if (watch.WantsProgress || _isRetiring)
             RequestProgress(watch);
     }
 
     private void OnProgress(Connection connection, WatchResponse answer)
     {
         foreach (var watch in connection.Progress.OnAnswer())
-            _streams.Deliver(watch, answer.Clone());
+            OnProgress(connection, watch, answer.Clone());
         if (connection.Progress.Waiting.Count > 0)
             connection.AskForProgress();
+    }
+
+    private void OnProgress(Connection connection, Subscription watch, WatchResponse answer)
+    {
+        if (_isRetiring)
+        {
+            // A reader that has asked for progress gets it from the next stream.
+            watch.Follow(answer);
+            Remove(watch);
+            _streams.Place(watch);
+            return;
+        }
+
+        watch.WantsProgress = connection.Progress.Contains(watch);
+        _streams.Deliver(watch, answer);
     }
 
     /// <summary>A member reports no progress while any watch of the stream starts in the future. Such watches move to other streams.</summary>
@@ -266,7 +289,11 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
         watches.ForEach(Remove);
         foreach (var half in watches.Chunk((watches.Count + 1) / 2))
-            Array.ForEach(half, new SharedStream(sender, requiresLeader, refused: null).Add);
+        {
+            var stream = new SharedStream(sender, requiresLeader, refused: null);
+            Array.ForEach(half, stream.Add);
+            _streams.Seal(stream);
+        }
     }
 
     /// <summary>The state of one call to a member.</summary>
@@ -276,7 +303,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
         public string? Token => token;
 
-        public Queue<MemberWatch> Unconfirmed { get; } = [];
+        public CreateRequests Creates => field ??= new(create => _requests.Writer.TryWrite(new WatchRequest { CreateRequest = create }));
 
         public Dictionary<long, MemberWatch> Confirmed { get; } = [];
 
@@ -289,11 +316,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         /// <summary>The highest revision that the store is known to have.</summary>
         public long Revision { get; set; }
 
-        public void Create(Subscription watch)
-        {
-            Unconfirmed.Enqueue(watch.AtMember = new MemberWatch(watch));
-            _requests.Writer.TryWrite(new WatchRequest { CreateRequest = new WatchCreateRequest(watch.Request) { WatchId = 0 } });
-        }
+        public void Create(Subscription watch) => Creates.Add(watch.AtMember = new MemberWatch(watch));
 
         public void Confirm(MemberWatch watch, long id)
         {

@@ -17,6 +17,9 @@ internal sealed class SharedStreams(CallSender sender)
     /// <summary>Streams that accept new watches, with and without a required leader each. Enough to use all members, and far below any limit of streams.</summary>
     private const int StreamsMax = 4;
 
+    /// <summary>Streams that only keep their watches, after their token has expired or a split. Above it, the oldest gives its watches away.</summary>
+    private const int SealedMax = 2 * StreamsMax;
+
     /// <summary>Answers that wait for one reader: a few values of the largest size.</summary>
     private const long WatchBytesMax = 4 * 1024 * 1024;
 
@@ -28,9 +31,13 @@ internal sealed class SharedStreams(CallSender sender)
     /// <summary>The objects around an answer.</summary>
     private const int OverheadBytes = 512;
 
+    /// <summary>All watches of a replaced store end at about the same time, and one warning is enough. A guess.</summary>
+    private static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(10);
+
     private readonly List<SharedStream> _open = [];
+    private readonly List<SharedStream> _sealed = [];
     private long _waitingBytes;
-    private ResponseHeader? _reported;
+    private long? _warnedAt;
 
     public Lock Gate { get; } = new();
 
@@ -91,10 +98,25 @@ internal sealed class SharedStreams(CallSender sender)
     }
 
     /// <summary>A stream gets no further watches.</summary>
-    public void Seal(SharedStream stream) => _open.Remove(stream);
+    public void Seal(SharedStream stream)
+    {
+        _open.Remove(stream);
+        _sealed.Add(stream);
+        if (_sealed.Count <= SealedMax)
+            return;
+        _sealed[0].Retire();
+        _sealed.RemoveAt(0);
+    }
 
     /// <summary>A stream has its token for life. Its watches go on after the token has expired, but new ones need another stream.</summary>
-    public void Seal(RefusedToken refused) => _open.RemoveAll(stream => stream.HasToken(refused.Token));
+    public void Seal(RefusedToken refused) => _open.FindAll(stream => stream.HasToken(refused.Token)).ForEach(Seal);
+
+    /// <summary>A stream has lost its last watch.</summary>
+    public void Forget(SharedStream stream)
+    {
+        _open.Remove(stream);
+        _sealed.Remove(stream);
+    }
 
     /// <summary>Hands a complete answer to the reader, or pauses the watch.</summary>
     public void Deliver(Subscription watch, WatchResponse answer)
@@ -115,6 +137,8 @@ internal sealed class SharedStreams(CallSender sender)
             _ = Task.Run(() => CheckStoreAsync(watch, seen));
         }
 
+        if (ReplacedStore.IsCancellation(answer))
+            WarnOfReplacement(answer.CancelReason);
         if (!watch.Follow(answer))
             return;
         var bytes = OverheadBytes + answer.CalculateSize();
@@ -131,6 +155,15 @@ internal sealed class SharedStreams(CallSender sender)
         watch.End(failure);
     }
 
+    private void WarnOfReplacement(string reason)
+    {
+        if (_warnedAt is { } last && sender.Options.Time.GetElapsedTime(last) < WarningPause)
+            return;
+        _warnedAt = sender.Options.Time.GetTimestamp();
+        // The logger is code of the application.
+        _ = Task.Run(() => sender.Telemetry.Log.StoreReplaced(reason));
+    }
+
     private void Free(Subscription watch, long bytes)
     {
         watch.WaitingBytes -= bytes;
@@ -142,8 +175,6 @@ internal sealed class SharedStreams(CallSender sender)
     {
         if (await Revisions.CurrentAsync(watch).ConfigureAwait(false) is not { } current || current.Revision >= seen)
             return;
-        if (!ReferenceEquals(Interlocked.Exchange(ref _reported, current), current))
-            sender.Telemetry.Log.StoreReplaced(seen, current.Revision);
         lock (Gate)
         {
             if (!watch.IsEnded)

@@ -50,7 +50,9 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     {
         if (answer.Canceled)
             return true;
-        Seen = Math.Max(Seen, answer.Header.Revision);
+        // etcd's proxy may confirm a watch with its start, which the store need not have reached.
+        if (!answer.Created || answer.Header.Revision != request.StartRevision)
+            Seen = Math.Max(Seen, answer.Header.Revision);
         if (answer.Created)
         {
             if (request.StartRevision == 0)
@@ -94,7 +96,7 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 
 internal readonly record struct WaitingAnswer(WatchResponse Answer, long NextRevision, int Bytes);
 
-/// <summary>A watch on one connection of a stream. It stays in the order of confirmations even if its subscription has left.</summary>
+/// <summary>A watch on one connection of a stream. It waits for its confirmation even if its subscription has left.</summary>
 internal sealed class MemberWatch(Subscription owner)
 {
     public Subscription? Owner { get; set; } = owner;

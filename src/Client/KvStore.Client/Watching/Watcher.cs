@@ -79,10 +79,10 @@ public sealed class Watcher
         return _sender.Reachability.WithMissingPassword(new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled"));
     }
 
-    /// <summary>A request that cannot be sent must not reach a shared stream. Its start revision may still grow.</summary>
+    /// <summary>A request that cannot be sent must not reach a shared stream. Its start revision may still grow, and it gets an ID.</summary>
     private void CheckLength()
     {
-        var longest = new WatchRequest { CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue } };
+        var longest = new WatchRequest { CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue, WatchId = long.MaxValue } };
         if ((longest.CalculateSize(), _sender.Options.SendBytesMax) is var (length, lengthMax) && length > lengthMax)
             throw new GrpcException(StatusCode.ResourceExhausted, $"trying to send message larger than max ({length} vs. {lengthMax})");
     }
@@ -153,6 +153,11 @@ public sealed class CompactedException : Exception
 
     internal CompactedException(Revision current, string replacement)
         : base(replacement) => (CompactRevision, IsStoreReplaced) = (current, true);
+
+    internal CompactedException(Revision current, Revision seen)
+        : this(current, ReplacedStore.Cancellation(new ResponseHeader { Revision = current.Value }, seen.Value).CancelReason)
+    {
+    }
 
     /// <summary>The oldest available revision. If the store was replaced, its current revision.</summary>
     public Revision CompactRevision { get; }
