@@ -136,6 +136,14 @@ public sealed class LockServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Lock_LeaseLostBeforeTheQueueIsRead_IsAnError()
+    {
+        await GrantAsync(1);
+        _host.Member.AtNextRead = () => _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 1 });
+        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 1))).Should().Be("Unknown: mutex: session is expired");
+    }
+
+    [Fact]
     public async Task Lock_RevisionOfTheHolderCompacted_StillWaits()
     {
         using var events = await KeyEvents.OfAsync(_host, "door/");

@@ -50,14 +50,15 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     {
         try
         {
-            var waited = false;
-            while (await LastBeforeAsync(entry).ConfigureAwait(false) is { } other)
+            var (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
+            while (other is not null)
             {
-                waited = true;
-                await UntilDeletedAsync(other.Key, other.At).ConfigureAwait(false);
+                await UntilDeletedAsync(other, at).ConfigureAwait(false);
+                (other, at) = await LastBeforeAsync(entry).ConfigureAwait(false);
             }
 
-            if (!waited)
+            // Also without a wait: both this entry and the one before it may have gone before the first read.
+            if (at == entry.Header.Revision)
                 return entry.Header;
             var own = await services.RangeAsync(new RangeRequest { Key = entry.Key }).ConfigureAwait(false);
             return own.Kvs.Count > 0 && own.Kvs[0].CreateRevision == entry.CreatedAt.Value ? own.Header : null;
@@ -113,7 +114,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     private ByteString KeyOf(LeaseId lease) =>
         ByteString.CopyFrom([.. _prefix.Span, .. Encoding.ASCII.GetBytes(lease.Value.ToString("x", CultureInfo.InvariantCulture))]);
 
-    private async ValueTask<(ByteString Key, long At)?> LastBeforeAsync(QueueEntry entry)
+    private async ValueTask<(ByteString? Key, long At)> LastBeforeAsync(QueueEntry entry)
     {
         services.Caller.ThrowIfCancellationRequested();
         var answer = await services.RangeAsync(new RangeRequest
@@ -125,7 +126,7 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
             Limit = 1,
             MaxCreateRevision = entry.CreatedAt.Value - 1,
         }).ConfigureAwait(false);
-        return answer.Kvs.Count > 0 ? (answer.Kvs[0].Key, answer.Header.Revision) : null;
+        return (answer.Kvs.Count > 0 ? answer.Kvs[0].Key : null, answer.Header.Revision);
     }
 
     /// <summary>
