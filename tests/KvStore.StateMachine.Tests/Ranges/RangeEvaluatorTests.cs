@@ -94,8 +94,9 @@ public sealed class RangeEvaluatorTests : IDisposable
     [InlineData(70, 60)]
     public void List_GetsABufferOfItsSize(long limit, long minModRevision)
     {
+        // Below 128 KiB, from where a buffer comes from the pool and is a power of two.
         for (var i = 0; i < 100; i++)
-            _machine.Put($"list/{i}", new string('v', 1000 + (10 * i)));
+            _machine.Put($"list/{i}", new string('v', 1000 + (2 * i)));
         var request = All();
         (request.Limit, request.MinModRevision) = (limit, minModRevision);
         RangeFields.TryRead(request.ToByteArray(), out var range).Should().BeTrue();
