@@ -166,12 +166,17 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
             // The SDK passes on the exceptions of sockets, TLS, XML and its sources of credentials as they are.
-            var reason = limit.IsCancellationRequested ? "no answer in time" : WithoutSecrets(failed.Message).ReplaceLineEndings(" ");
+            var reason = limit.IsCancellationRequested ? "no answer in time" : WithoutSecrets(ReasonOf(failed)).ReplaceLineEndings(" ");
             throw new StorageException($"cannot {act} s3://{url.Bucket}/{url.Prefix}{name}: {reason}");
         }
     }
 
-    /// <summary>A server's error may quote the request, and .NET's an invalid header.</summary>
+    /// <summary>A server's own text is left out: it may quote the request, with credentials from any source.</summary>
+    private static string ReasonOf(Exception failed) => failed is AmazonServiceException { StatusCode: not 0 } answer
+        ? $"status {(int)answer.StatusCode}, {answer.ErrorCode ?? answer.StatusCode.ToString()}"
+        : failed.Message;
+
+    /// <summary>.NET's error quotes an invalid header.</summary>
     private static string WithoutSecrets(string message)
     {
         foreach (var variable in SecretVariables)

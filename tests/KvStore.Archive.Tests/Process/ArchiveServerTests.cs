@@ -55,7 +55,7 @@ public sealed class ArchiveServerTests
         var status = (await client.Maintenance.StatusAsync()).Archive;
         await server.TerminateAsync();
 
-        status.Problem.Should().Contain("refused GET");
+        status.Problem.Should().EndWith("status 403, AccessDenied");
         status.LagMs.Should().BePositive();
         server.Process.ExitCode.Should().Be(0);
         server.Process.Errors.Should().Contain("cannot write the archive").And.Contain("stopped before the archive was known to have");

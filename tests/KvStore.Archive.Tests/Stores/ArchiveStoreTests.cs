@@ -76,8 +76,8 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         using var missing = Minio.Open(minio.Url("p", bucket: "missing"));
         using var denied = Minio.Open(minio.Url("p"), password: "wrong");
 
-        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: *bucket does not exist*");
-        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: *signature*");
+        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: status 404, NoSuchBucket");
+        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: status 403, SignatureDoesNotMatch");
     }
 
     [Fact]
