@@ -74,7 +74,7 @@ public sealed record NodeOptions
     /// <summary>The maximum number of proposals that wait for a leader: the calls of a busy member during an election. Further ones are refused.</summary>
     public int HeldProposalsMax { get; init; } = 16_384;
 
-    /// <summary>The maximum size in bytes of all proposals that wait for a leader.</summary>
+    /// <summary>The maximum size in bytes of all proposals that wait for a leader. The followers share as much for what they have forwarded.</summary>
     public long HeldBytesMax { get; init; } = 64L << 20;
 
     /// <summary>The maximum number of uncommitted bytes on a leader; further proposals are refused. Limits memory use while there is no quorum.</summary>

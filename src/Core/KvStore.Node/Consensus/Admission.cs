@@ -13,6 +13,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private readonly RaftCore _raft = raft;
     private readonly HeldProposals _held = new(options.HeldProposalsMax, options.HeldBytesMax);
     private readonly ForwardedProposals _forwarded = new(options.HeldBytesMax);
+    private bool _wasOverloaded;
 
     public int Held => _held.Count;
 
@@ -29,7 +30,11 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     /// </summary>
     public bool IsLeaderRemoved { get; set; }
 
-    private bool MustWait => IsLeaderRemoved || _forwarded.AreInDoubt(_raft.Term);
+    /// <summary>True if this member leads, and proposals wait until entries are committed or applied.</summary>
+    public bool IsBackedUp => _held.Count > 0 && _wasOverloaded && _raft.Role == RaftRole.Leader;
+
+    private bool MustWait =>
+        IsLeaderRemoved || _forwarded.AreInDoubt(_raft.Term) || _forwarded.FillShare(peers.Members.Members.Count, _options.ElectionTicks);
 
     public void Propose(RequestId request, ReadOnlyMemory<byte> command, Instant now)
     {
@@ -50,27 +55,29 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);
 
     /// <summary>
-    /// Passes on a follower's command, or keeps it while there is no leader or leadership is being transferred. Its caller waits at the
-    /// follower. A command for one term is dropped unless this member leads in that term; the follower then proposes it again.
+    /// Passes on a follower's command, or keeps it while no leader takes it. Its caller waits at the follower, and would not hear of a
+    /// refusal. A command for one term is dropped unless this member leads in that term; the follower then proposes it again.
     /// </summary>
     public void ProposeForPeer(ReadOnlyMemory<byte> command, Term onlyIn, Instant now)
     {
         var proposal = new HeldProposal(RequestId.None, command, now) { OnlyIn = onlyIn };
-        if (!IsOutdated(proposal) && ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring)
+        if (IsOutdated(proposal))
+            return;
+        if (IsBackedUp || ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded)
             Hold(proposal);
     }
 
     /// <summary>Call this for all committed entries, in order. Proposes the commands again that an earlier leader has lost (N-12).</summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries)
     {
-        var wereInDoubt = _forwarded.AreInDoubt(_raft.Term);
+        var hadToWait = MustWait;
         if (_forwarded.OnCommitted(entries) is { Length: > 0 } lost)
         {
             _held.HoldFirst(lost);
             Accepted -= lost.Length;
         }
 
-        if (wereInDoubt)
+        if (hadToWait)
             Release();
     }
 
@@ -113,7 +120,8 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
             return Closed;
         if (bytes > _options.CommandBytesMax || !peers.CanTake(bytes))
             return EtcdErrors.RequestTooLarge;
-        return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? EtcdErrors.TooManyRequests : null;
+        // An overloaded leader keeps its room for the commands of followers.
+        return IsBackedUp || _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? EtcdErrors.TooManyRequests : null;
     }
 
     private void Offer(in HeldProposal proposal)
@@ -138,10 +146,9 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private ProposeResult ToRaft(in HeldProposal proposal)
     {
         var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
-        if (!canBeRepeated)
-            return _raft.Propose(proposal.Command);
-        var result = _raft.ForwardInTerm(proposal.Command);
-        if (result == ProposeResult.Forwarded)
+        var result = canBeRepeated ? _raft.ForwardInTerm(proposal.Command) : _raft.Propose(proposal.Command);
+        _wasOverloaded = result == ProposeResult.Overloaded;
+        if (canBeRepeated && result == ProposeResult.Forwarded)
             _forwarded.Add(proposal, _raft.Term);
         return result;
     }

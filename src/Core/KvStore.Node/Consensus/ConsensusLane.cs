@@ -86,6 +86,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         foreach (ref readonly var message in batch)
             Handle(message);
+        if (_admission.IsBackedUp)
+            _admission.Release();
         if (!_publisher.IsDone)
             ProposeOwnAttributes(); // clients are waiting for this
         if (_rolls.AreOpen)
@@ -457,7 +459,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (ready.LeaderChanged)
             OnLeaderChanged();
         for (var i = 0; i < ready.AppendsFromDisk.Count; i++)
-            _appends.SendFromDisk(ready.AppendsFromDisk[i].Append, ready.AppendsFromDisk[i].Last);
+            SendFromDisk(ready.AppendsFromDisk[i].Append, ready.AppendsFromDisk[i].Last);
         foreach (var message in ready.MessagesNow)
             Send(message);
         ToLog(ready);
@@ -476,6 +478,15 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _retention.Pin(peer);
             _to.Background.Post(new BackgroundMessage.SendSnapshot(peer, _raft.Term));
         }
+    }
+
+    private void SendFromDisk(in RaftMessage append, LogIndex last)
+    {
+        // A leader that leaves makes appends within a batch. A later message of that batch may have cut their entries from the log.
+        if (append.Index.Next < _raft.FirstIndex)
+            _unreachable.Add(append.To);
+        else
+            _appends.SendFromDisk(append, last);
     }
 
     private void Send(in RaftMessage message)

@@ -18,14 +18,21 @@ internal sealed class ForwardedProposals(long bytesMax)
     private readonly HashSet<RequestId> _requests = [];
     private Term _term;
     private long _bytes;
+    private int _ticksSinceAdded;
 
     /// <summary>True if commands of an earlier term may have to be proposed again. Later commands must not overtake them.</summary>
     public bool AreInDoubt(Term now) => _open.Count > 0 && _term < now;
 
+    /// <summary>
+    /// True if further commands must wait. The leader cannot refuse them, and has room for only so many of each member. Commands that were
+    /// lost on their way are forgotten when a later one is committed, so one may go after <paramref name="ticksMax"/>.
+    /// </summary>
+    public bool FillShare(int members, int ticksMax) => _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;
+
     public void Add(in HeldProposal proposal, Term term)
     {
         Check.That(!AreInDoubt(term), "all forwarded commands are of one term");
-        _term = term;
+        (_term, _ticksSinceAdded) = (term, 0);
         while (_bytes > bytesMax)
             TakeOldest();
         if (!_requests.Add(proposal.Request))
@@ -56,9 +63,10 @@ internal sealed class ForwardedProposals(long bytesMax)
         return [];
     }
 
-    /// <summary>Forgets commands whose callers have stopped waiting.</summary>
+    /// <summary>Forgets commands whose callers have stopped waiting. Call this for each tick.</summary>
     public void Expire(Instant before)
     {
+        _ticksSinceAdded += _open.Count > 0 ? 1 : 0;
         while (_open.TryPeek(out var oldest) && oldest.Since < before)
             TakeOldest();
     }
