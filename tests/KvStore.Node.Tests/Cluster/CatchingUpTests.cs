@@ -1,3 +1,5 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
@@ -56,6 +58,27 @@ public sealed class CatchingUpTests
 
         cluster.UntilConverged();
         leader.CurrentRevision.Should().Be(revision);
+    }
+
+    [Fact]
+    public void LogBeyondTheMemory_IsNotAppliedToAStoreOfAnotherHistory()
+    {
+        var cluster = TestCluster.Found(3, seed: 5, static options => options with { Wal = options.Wal with { LoadedBytesMax = 10_000 } });
+        var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
+        leader.LosePower();
+        using (var store = leader.Stores.Open(StoreCatalog.Open(leader.Disk, leader.Stores, "data/member/snap").Current))
+        {
+            var batch = new StoreBatch();
+            MetaRecords.PutConsistent(batch, new LogIndex(50), new Term(1));
+            store.Write(batch);
+            store.Flush();
+        }
+
+        for (var start = 0; start < 2; start++)
+        {
+            leader.Start();
+            leader.EndedBecause.Should().Contain("the store ends at entry 50 of term 1, but in the log that entry has term");
+        }
     }
 
     [Fact]

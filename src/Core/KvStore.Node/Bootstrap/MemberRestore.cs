@@ -180,6 +180,19 @@ internal sealed record MemberRestore
     private static void ApplyUnloaded(WriteAheadLog log, WalRecovery recovered, Applier applier, NodeOptions options)
     {
         var entries = new List<LogEntry>();
+        var (index, term) = (applier.State.Index, applier.State.Term);
+        if (index > recovered.Mark && index < recovered.Start.Index)
+        {
+            log.ReadSome(index, index, entries);
+            if (entries[0].Term != term)
+            {
+                throw new StorageException(
+                    StorageFailure.Corrupt,
+                    $"the store ends at entry {index} of term {term}, but in the log that entry has term {entries[0].Term}: they do not belong together; "
+                    + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+            }
+        }
+
         while (applier.State.Index >= recovered.Mark && applier.State.Index < recovered.Start.Index)
         {
             entries.Clear();
