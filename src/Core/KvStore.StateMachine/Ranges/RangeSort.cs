@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -5,16 +6,20 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Answers a Range with sorting. It collects the metadata of all pairs in the range, sorts them, and copies them up to the limit.
+/// Answers a Range with sorting. It collects the metadata of the pairs in the range, sorts them, and copies them up to the limit.
+/// With a limit, it keeps only the first pairs so far, so the first or last key of any range needs little memory.
 /// Equal pairs stay in key order, in both directions; in etcd their order is undefined.
 /// </summary>
 internal static class RangeSort
 {
+    /// <summary>So many pairs beyond the limit are collected at least before they are sorted out.</summary>
+    private const int SurplusMin = 64;
+
     public static EtcdError? Write(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int bytesMax)
     {
         var bytes = new ByteWriter();
         var pairs = new List<Pair>();
-        if (Collect(reader, range, at, pairs, bytes, bytesMax) is { } error)
+        if (Collect(reader, range, at, pairs, ref bytes, bytesMax) is { } error)
             return error;
         Sort(range, pairs, bytes);
 
@@ -33,10 +38,13 @@ internal static class RangeSort
         return null;
     }
 
-    private static EtcdError? Collect(MvccReader reader, in RangeFields range, Revision at, List<Pair> pairs, ByteWriter bytes, int bytesMax)
+    private static EtcdError? Collect(MvccReader reader, in RangeFields range, Revision at, List<Pair> pairs, ref ByteWriter bytes, int bytesMax)
     {
         var byValue = range.SortTarget == SortTargets.Value;
         var left = FetchLimit(range);
+        // One more than the limit shows that there are more.
+        var kept = range.Limit is > 0 and < int.MaxValue ? (int)range.Limit + 1 : int.MaxValue;
+        var place = 0;
         var stored = new ByteWriter();
         var cursor = reader.Seek(range.Key, range.End, at);
         while (left-- > 0 && cursor.MoveNext())
@@ -44,7 +52,7 @@ internal static class RangeSort
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
-            var pair = new Pair { Version = version };
+            var pair = new Pair { Version = version, Place = place++ };
             if (range.KeysOnly)
             {
                 pair.KeyStart = bytes.WrittenCount;
@@ -62,13 +70,34 @@ internal static class RangeSort
                 bytes.Write(value);
             }
 
-            // Values are kept in memory until they are sorted, so they count against the same limit as the response.
-            if (bytes.WrittenCount > bytesMax)
+            // Values and pairs are kept in memory until they are sorted, so they count against the same limit as the response.
+            if (bytes.WrittenCount > bytesMax || pairs.Count > bytesMax / Unsafe.SizeOf<Pair>())
                 return EtcdErrors.ResponseTooLarge;
             pairs.Add(pair);
+            if (pairs.Count - kept >= Math.Max(kept, SurplusMin))
+                bytes = KeepFirst(range, pairs, bytes, kept);
         }
 
         return null;
+    }
+
+    /// <summary>Returns the keys and values of the pairs that are left.</summary>
+    private static ByteWriter KeepFirst(in RangeFields range, List<Pair> pairs, ByteWriter bytes, int count)
+    {
+        Sort(range, pairs, bytes);
+        pairs.RemoveRange(count, pairs.Count - count);
+        if (bytes.WrittenCount == 0)
+            return bytes;
+        var kept = new ByteWriter();
+        for (var i = 0; i < count; i++)
+        {
+            var pair = pairs[i];
+            pairs[i] = pair with { KeyStart = kept.WrittenCount, ValueStart = kept.WrittenCount + pair.KeyLength };
+            kept.Write(bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength));
+            kept.Write(Value(bytes, pair));
+        }
+
+        return kept;
     }
 
     private static long FetchLimit(in RangeFields range)
@@ -82,14 +111,11 @@ internal static class RangeSort
         var sign = range.SortOrder == SortOrders.Descend ? -1 : 1;
         if (range.SortTarget == SortTargets.Key)
         {
-            if (sign < 0)
-                pairs.Reverse();
+            pairs.Sort((left, right) => sign * left.Place.CompareTo(right.Place));
             return;
         }
 
         var target = range.SortTarget;
-        for (var i = 0; i < pairs.Count; i++)
-            pairs[i] = pairs[i] with { Place = i };
         pairs.Sort((left, right) =>
         {
             var order = target == SortTargets.Value
