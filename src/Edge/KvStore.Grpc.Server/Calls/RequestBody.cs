@@ -22,6 +22,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     private ReadOnlySequence<byte> _rest;
     private byte[]? _rented;
     private HeldRequest? _held;
+    private uint _heldBytes;
     private uint _waitingBytes;
     private bool _holdsBuffer;
     private bool _ended;
@@ -93,7 +94,7 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
             {
                 // The buffer is not given back meanwhile, so the client can send no more than its window.
                 _held = await call.Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken).ConfigureAwait(false);
-                _waitingBytes = 0;
+                (_heldBytes, _waitingBytes) = (_waitingBytes, 0);
             }
             else
             {
@@ -141,25 +142,23 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         var (length, max) = ((uint)announced, call.Middleware.Options.ReceiveBytesMax);
         if (length > max)
             throw new GrpcException(GrpcTexts.TooLarge(length, max));
-        if (length > RequestBudget.SmallBytes && !TryHold(length))
-        {
-            _waitingBytes = length;
+        if (!TryHold(length))
             return false;
-        }
-
         _held?.OnArriving(head.Remaining);
         if (head.Remaining < length)
             return false;
         _held?.OnArrived();
-        message = _rest.Slice(0, HeadBytes + length);
-        _rest = _rest.Slice(message.End);
+        var arrived = _rest.Slice(0, HeadBytes + length);
         message = flag switch
         {
-            0 => InOnePiece(message),
-            1 when call.Headers.GrpcEncoding == GzipMessage.Encoding => Decompress(message.Slice(HeadBytes), max),
+            0 => InOnePiece(arrived),
+            1 when call.Headers.GrpcEncoding == GzipMessage.Encoding => Decompress(arrived.Slice(HeadBytes), max),
             1 => throw new GrpcException(StatusCode.Internal, GrpcTexts.CompressedWithoutEncoding),
             _ => throw new GrpcException(GrpcTexts.UnexpectedFlag(flag)),
         };
+        if (message.IsEmpty)
+            return false;
+        _rest = _rest.Slice(arrived.End);
         Message = message.First[HeadBytes..];
         call.Entry.Counters.OnReceived();
         call.Middleware.OnReceived(HeadBytes + length);
@@ -168,9 +167,15 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return true;
     }
 
-    /// <summary>A call in memory was counted where its request arrived.</summary>
-    private bool TryHold(long bytes) =>
-        _held is not null || call.Memory is null || call.Middleware.Options.Requests is not { } budget || (_held = budget.TryTake(call.Http, bytes)) is not null;
+    /// <summary>False if the message must wait for memory. A call in memory was counted where its request arrived.</summary>
+    private bool TryHold(uint bytes)
+    {
+        if (bytes <= RequestBudget.SmallBytes || _held is not null || call.Memory is null || call.Middleware.Options.Requests is not { } budget)
+            return true;
+        _held = budget.TryTake(call.Http, bytes);
+        (_heldBytes, _waitingBytes) = _held is null ? (0u, bytes) : (bytes, 0u);
+        return _held is not null;
+    }
 
     private void EndHold()
     {
@@ -199,13 +204,18 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return new ReadOnlySequence<byte>(_rented, 0, length);
     }
 
+    /// <summary>Empty if the message must wait for memory. It waits compressed, and is then decompressed again.</summary>
     private ReadOnlySequence<byte> Decompress(in ReadOnlySequence<byte> message, int max)
     {
         _rented = GzipMessage.Decompress(message, HeadBytes, max, out var length);
-        // Its size was not known in time to let it wait.
-        EndHold();
-        if (length > RequestBudget.SmallBytes && !TryHold(length))
-            throw new GrpcException(RequestBudget.TooManyRequests);
+        if (length > _heldBytes)
+            EndHold();
+        if (!TryHold((uint)length))
+        {
+            ReturnRented();
+            return ReadOnlySequence<byte>.Empty;
+        }
+
         _held?.OnArrived();
         _rented[0] = 0;
         BinaryPrimitives.WriteInt32BigEndian(_rented.AsSpan(1), length);

@@ -44,8 +44,15 @@ public sealed class ClientMemory
     /// <summary>Large requests and responses, which have budgets of their own. They take up to half of this memory, too.</summary>
     public Func<long> LargeBytes { get; init; } = static () => 0;
 
-    /// <summary>The limit that was set, less what <see cref="LargeBytes"/> take.</summary>
-    public long BytesMax => Volatile.Read(ref _bytesMax) is var all && LargeBytes() is > 0 and var large ? Math.Max(all - large, all / 2) : all;
+    /// <summary>The limit that was set, less what <see cref="LargeBytes"/> take. They never take what connections were admitted with.</summary>
+    public long BytesMax
+    {
+        get
+        {
+            var all = Volatile.Read(ref _bytesMax);
+            return Math.Max(all - LargeBytes(), Math.Clamp(Volatile.Read(ref _idleBytes) / 2 * 3, all / 2, all));
+        }
+    }
 
     public long HeldBytes => Volatile.Read(ref _heldBytes);
 
