@@ -101,6 +101,9 @@ public sealed class MvccWriter : MvccReader
         _inTxn = true;
     }
 
+    /// <summary>Call this before many changes. A list that doubles would need three times its memory.</summary>
+    public void ExpectChanges(int count) => _events.EnsureCapacity(_events.Count + count);
+
     public PutOutcome Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, LeaseId lease)
     {
         Check.That(_inTxn && !key.IsEmpty, "a put is part of a transaction and has a key");
@@ -133,10 +136,9 @@ public sealed class MvccWriter : MvccReader
         _deleted.Clear();
         if (!end.IsEmpty)
         {
-            // Lists that double would need three times their memory.
             var count = (int)Count(key, end, Revision.Zero);
             _deleted.EnsureCapacity(count);
-            _events.EnsureCapacity(_events.Count + count);
+            ExpectChanges(count);
         }
 
         // Find all keys first and delete them afterwards, because a cursor is invalid after a change.

@@ -142,6 +142,9 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>The memory of the leases.</summary>
     public long LeaseBytes { get; init; }
 
+    /// <summary>See <see cref="Lessor.LargestKeyBytes"/>.</summary>
+    public long LargestLeaseBytes { get; init; }
+
     public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
 
     /// <summary>True if the member must not pass its data on: see <see cref="AlarmTable.Suspects"/>.</summary>

@@ -31,6 +31,9 @@ public static class KvStoreErrors
     public static readonly EtcdError DeletionBeyondMemory =
         new(GrpcCode.ResourceExhausted, "kvstore: this member has too little memory to delete so many keys at once: delete smaller ranges");
 
+    public static readonly EtcdError TxnBeyondMemory =
+        new(GrpcCode.ResourceExhausted, "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions");
+
     public static readonly EtcdError NoSpaceForCopy =
         new(GrpcCode.ResourceExhausted, "kvstore: not enough disk space on this member to take a snapshot");
 

@@ -72,6 +72,8 @@ internal static class MemoryShares
             KeyBytesMax = budget.KeyBytes,
             DeletionBytesMax = budget.Bytes / 8 * 5,
             WholeDeletionBytesMax = budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
+            // Half of a request's limit: no memory is reserved for it, and values may grow before it is applied.
+            TxnBytesMax = budget.HeapBytes / 20,
             UnreservedResponseBytes = Part(int.MaxValue, budget.HeapBytes / 512),
             BuiltResponseBytesMax = budget.ResponseBytes(),
             ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 256),

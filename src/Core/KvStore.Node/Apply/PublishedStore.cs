@@ -68,6 +68,7 @@ internal sealed class PublishedStore(OpenStore store)
             Counts = _countsOfReplacedStores.Plus(applier.Counts),
             Index = writer.Memory,
             LeaseBytes = applier.Leases.MemoryBytes,
+            LargestLeaseBytes = applier.Leases.LargestKeyBytes,
         };
         Announce(applier);
         _auth = applier.Auth;

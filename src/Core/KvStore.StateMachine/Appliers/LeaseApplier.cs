@@ -8,6 +8,9 @@ namespace KvStore.StateMachine;
 /// <summary>Applies the replicated part of leases: grants, revocations and checkpoints. Their records are written in the same batch.</summary>
 internal sealed class LeaseApplier
 {
+    /// <summary>The list of a lease's keys is kept up to this length, which is 256 KiB.</summary>
+    private const int KeptKeysMax = 16_384;
+
     private readonly MvccWriter _writer;
     private readonly Lessor _leases;
     private readonly ITraceSink _trace;
@@ -52,6 +55,7 @@ internal sealed class LeaseApplier
         if (BytesOfKeys() > _writer.ChangeBytesMax)
             return EtcdErrors.RequestTooLarge;
         _writer.BeginTxn();
+        _writer.ExpectChanges(_keys.Count);
         foreach (var key in _keys)
         {
             var deleted = _writer.DeleteRange(key.Span, default);
@@ -64,6 +68,8 @@ internal sealed class LeaseApplier
         if (expired)
             _trace.Emit(new TraceEvent(TraceKind.LeaseExpired, (ulong)lease.Value, (ulong)_keys.Count));
         _keys.Clear();
+        if (_keys.Capacity > KeptKeysMax)
+            _keys.Capacity = 0;
         return null;
     }
 

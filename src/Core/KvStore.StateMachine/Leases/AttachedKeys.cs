@@ -86,6 +86,7 @@ internal sealed class AttachedKeys
 
     public void CopyTo(List<ReadOnlyMemory<byte>> destination)
     {
+        destination.EnsureCapacity(destination.Count + Count);
         if (_only is not null)
             destination.Add(_only);
         if (_all is null)

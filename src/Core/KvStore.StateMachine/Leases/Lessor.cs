@@ -23,11 +23,15 @@ namespace KvStore.StateMachine;
 /// </remarks>
 public sealed class Lessor
 {
+    /// <summary>The end of a lease with fewer bytes of keys fits into any member. Few leases can have more, so they are quickly searched.</summary>
+    private const long LargeKeyBytesMin = 1 << 20;
+
     private readonly LessorOptions _options;
     private readonly LeaseTable _leases = new();
     private readonly LeaseQueue _expiries = new();
     private readonly LeaseQueue _checkpoints = new();
     private readonly Dictionary<LeaseId, AttachedKeys> _orphans = [];
+    private readonly HashSet<AttachedKeys> _large = [];
     private long _keyBytes;
 
     internal Lessor(LessorOptions options)
@@ -221,6 +225,18 @@ public sealed class Lessor
     /// <summary>The memory of the leases: 200 bytes for each in the tables and queues, which grow by doubling, and the copies of their keys.</summary>
     public long MemoryBytes => (200L * _leases.Count) + _keyBytes;
 
+    /// <summary>The largest part of <see cref="MemoryBytes"/> that the keys of one lease take; zero if that is less than 1 MiB.</summary>
+    public long LargestKeyBytes
+    {
+        get
+        {
+            long largest = 0;
+            foreach (var keys in _large)
+                largest = Math.Max(largest, keys.Bytes);
+            return largest;
+        }
+    }
+
     // Changes by applied entries.
 
     internal void Grant(LeaseId lease, long ttlSeconds, Instant now)
@@ -229,8 +245,11 @@ public sealed class Lessor
         ref var slot = ref _leases.Add(lease);
         slot.TtlSeconds = ttlSeconds;
         if (_orphans.Remove(lease, out var keys))
+        {
             slot.Keys = keys;
-        _keyBytes += keys?.Bytes ?? 0;
+            CountKeys(keys, before: 0, after: keys.Bytes);
+        }
+
         slot.ExpiryTicks = long.MaxValue;
         if (!IsPrimary)
             return;
@@ -242,8 +261,8 @@ public sealed class Lessor
 
     internal void Remove(LeaseId lease)
     {
-        if (_leases.TryFind(lease, out var place))
-            _keyBytes -= _leases[place].Keys?.Bytes ?? 0;
+        if (_leases.TryFind(lease, out var place) && _leases[place].Keys is { } keys)
+            CountKeys(keys, before: keys.Bytes, after: 0);
         _leases.Remove(lease);
         if (_expiries.IsMostlyStale(_leases.Count))
             RebuildExpiries();
@@ -270,18 +289,18 @@ public sealed class Lessor
         Check.That(found, "a key is attached only to an existing lease");
         ref var slot = ref _leases[place];
         slot.Keys ??= new AttachedKeys();
-        _keyBytes -= slot.Keys.Bytes;
+        var before = slot.Keys.Bytes;
         slot.Keys.Add(key);
-        _keyBytes += slot.Keys.Bytes;
+        CountKeys(slot.Keys, before, after: slot.Keys.Bytes);
     }
 
     internal void Detach(LeaseId lease, ReadOnlySpan<byte> key)
     {
         if (_leases.TryFind(lease, out var place) && _leases[place].Keys is { } attached)
         {
-            _keyBytes -= attached.Bytes;
+            var before = attached.Bytes;
             attached.Remove(key);
-            _keyBytes += attached.Bytes;
+            CountKeys(attached, before, after: attached.Bytes);
         }
         else if (_orphans.TryGetValue(lease, out var keys))
         {
@@ -295,6 +314,15 @@ public sealed class Lessor
         if (!_orphans.TryGetValue(lease, out var keys))
             _orphans.Add(lease, keys = new AttachedKeys());
         keys.Add(key);
+    }
+
+    private void CountKeys(AttachedKeys keys, long before, long after)
+    {
+        _keyBytes += after - before;
+        if (after >= LargeKeyBytesMin)
+            _large.Add(keys);
+        else if (before >= LargeKeyBytesMin)
+            _large.Remove(keys);
     }
 
     private void RebuildExpiries()

@@ -20,6 +20,9 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
 
     private const int CopiesOfDeletedKey = 7;
 
+    /// <summary>A lease holds 80 bytes and one copy for each key, so this many times its memory covers the two figures above.</summary>
+    private const int DeletionPerLeaseByte = 8;
+
     /// <summary>Freed space counts in part, because keys of another length cannot use it.</summary>
     public long UsedBytes => UsedBy(node.Applied);
 
@@ -33,11 +36,17 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
         {
             var applied = node.Applied;
             var used = UsedBy(applied);
-            return Math.Max((double)used / options.KeyBytesMax, (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax);
+            var all = Math.Max((double)used / options.KeyBytesMax, (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax);
+            // An expiry cannot be refused, so the largest lease must always be a deletion that this member would accept.
+            double lease = DeletionPerLeaseByte * applied.LargestLeaseBytes;
+            return Math.Max(all, Math.Min((used + lease) / options.DeletionBytesMax, lease / DeletionBytesMin));
         }
     }
 
     public bool IsFull => Fill > 1;
+
+    /// <summary>However large the keys are, some can be deleted.</summary>
+    private long DeletionBytesMin => options.DeletionBytesMax / 16;
 
     /// <summary>Null unless the deletion needs more memory than this member has left.</summary>
     internal EtcdError? Refusal(in DeleteRangeFields delete)
@@ -64,8 +73,7 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
     private bool MayBeTooLarge(out long free)
     {
         var applied = node.Applied;
-        // However large the keys are, some can be deleted.
-        free = Math.Max(options.DeletionBytesMax - UsedBy(applied), options.DeletionBytesMax / 16);
+        free = Math.Max(options.DeletionBytesMax - UsedBy(applied), DeletionBytesMin);
         return WholeDeletionBytes(applied) > free;
     }
 

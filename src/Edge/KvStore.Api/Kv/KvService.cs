@@ -116,9 +116,31 @@ internal sealed class KvService(IKvNode node, NodeCalls calls, QuotaGuard quota,
             return Refuse(context, refused);
         if (TxnClassification.IsReadOnly(txn))
             return ReadAsync(ReadKind.Txn, request.Bytes, TxnClassification.IsSerializable(txn), context);
+        return TxnWrites.BytesAtMost(txn, options.RequestBytesMax) > options.Memory.TxnBytesMax
+            ? MeasureAndWriteAsync(request.Bytes, context)
+            : Write(txn, request.Bytes, context);
+    }
+
+    /// <summary>The member first catches up, because the values may be larger than those that it has.</summary>
+    private async Task<EncodedAnswer> MeasureAndWriteAsync(ReadOnlyMemory<byte> request, ServerCallContext context)
+    {
+        if (await ConfirmReadAsync(GrpcCall.Of(context)).ConfigureAwait(false) is { Error: { } unconfirmed })
+            return context.Refuse(unconfirmed);
+        var read = TxnFields.TryRead(request.Span, out var txn);
+        Check.That(read, "a checked transaction can be read");
+        long bytes;
+        using (var view = node.OpenView())
+            bytes = TxnWrites.BytesIn(view, txn);
+        return bytes > options.Memory.TxnBytesMax
+            ? context.Refuse(KvStoreErrors.TxnBeyondMemory)
+            : await Write(txn, request, context).ConfigureAwait(false);
+    }
+
+    private Task<EncodedAnswer> Write(in TxnFields txn, ReadOnlyMemory<byte> request, ServerCallContext context)
+    {
         if (quota.Keys.Refusal(txn) is { } tooLarge)
             return Refuse(context, tooLarge);
-        return quota.Allows(Quota.CostOf(txn)) ? ProposeAsync(CommandKind.Txn, request.Bytes, AnswerSize.HasPairs(txn), context) : RefuseForQuotaAsync(context);
+        return quota.Allows(Quota.CostOf(txn)) ? ProposeAsync(CommandKind.Txn, request, AnswerSize.HasPairs(txn), context) : RefuseForQuotaAsync(context);
     }
 
     private async Task<EncodedAnswer> Compact(EncodedRequest request, ServerCallContext context)
