@@ -14,6 +14,9 @@ internal sealed class MemberMemory
     private static readonly TimeSpan _freeingTime = TimeSpan.FromMilliseconds(50);
 
     private readonly MemoryBudget _budget;
+    private readonly Lock _lock = new();
+    private TimeSpan _lastCollection;
+    private long _rounds;
     private Instant _spareCallsDue;
 
     public MemberMemory(MemoryBudget budget, ILogger logger)
@@ -52,11 +55,22 @@ internal sealed class MemberMemory
     {
         if (bytes > _budget.HeapBytes / 4)
             return false;
+        var rounds = Volatile.Read(ref _rounds);
         Clients.CloseDownToHalf();
         Clients.Trim();
-        Thread.Sleep(_freeingTime);
-        // Only this kind also gives up the free space that the collector keeps for small objects.
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        // A collection stops all threads. So callers share one, and the member runs for at least as long before the next.
+        lock (_lock)
+        {
+            if (_rounds != rounds)
+                return true;
+            Thread.Sleep(_lastCollection > _freeingTime ? _lastCollection : _freeingTime);
+            var paused = GC.GetTotalPauseDuration();
+            // Only this kind also gives up the free space that the collector keeps for small objects.
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            _lastCollection = GC.GetTotalPauseDuration() - paused;
+            _rounds++;
+        }
+
         return true;
     }
 
