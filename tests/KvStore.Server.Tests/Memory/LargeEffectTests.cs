@@ -59,7 +59,7 @@ public sealed class LargeEffectTests
         });
 
         refused.Status.Message.Should().Be(EtcdErrors.NoSpace.Text);
-        keys.Should().BeGreaterThan(7_000);
+        keys.Should().BeGreaterThan(5_000);
         await CallAsync(channel, "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease }, LeaseRevokeResponse.Parser);
         (await RangeAsync(channel, All("leased/"))).Count.Should().Be(0);
         (await CallAsync(channel, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser))

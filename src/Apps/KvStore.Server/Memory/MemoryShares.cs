@@ -70,7 +70,8 @@ internal static class MemoryShares
         Memory = new MemoryOptions
         {
             KeyBytesMax = budget.KeyBytes,
-            DeletionBytesMax = budget.Bytes / 8 * 5,
+            // With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the next limit.
+            DeletionBytesMax = budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3,
             WholeDeletionBytesMax = budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
             // Half of a request's limit: no memory is reserved for it, and values may grow before it is applied.
             TxnBytesMax = budget.HeapBytes / 20,
