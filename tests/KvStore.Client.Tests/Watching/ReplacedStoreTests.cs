@@ -27,6 +27,8 @@ public sealed class ReplacedStoreTests
         var options = new KvStoreConfigurationOptions { Client = client.Options, Prefix = "app/", OnFailure = failures.Enqueue };
         using var root = (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(options).Build();
         await using var watch = await client.Watch.StartAsync("quiet");
+        await using var session = await Session.OpenAsync(client, TimeSpan.FromHours(1));
+        var outdated = new WatchOptions { From = (await client.Kv.GetRangeAsync("app/")).Revision.Next };
 
         await member.KillAsync();
         Directory.Delete(folder.Combine("data"), recursive: true);
@@ -35,6 +37,9 @@ public sealed class ReplacedStoreTests
         var ended = (await Awaiting(() => watch.ReadAsync(Limits.Patient()).AsTask()).Should().ThrowExactlyAsync<CompactedException>()).Which;
         (ended.IsStoreReplaced, ended.Message).Should().Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
         await log.UntilAsync($"Warning: Ending the watches: {ended.Message}");
+        (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.LeaseGone);
+        await Awaiting(() => client.Watch.WatchAsync("late", outdated, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
+        await watch.DisposeAsync();
         await Until.TrueAsync(() => Task.FromResult(root["Old"] is null));
         failures.OfType<CompactedException>().Should().ContainSingle().Which.IsStoreReplaced.Should().BeTrue();
         await client.Kv.PutAsync("app/New", "new");

@@ -146,7 +146,7 @@ public sealed class KvCalls : IKvCalls
 
     private RangeResponse Received(RangeResponse answer)
     {
-        _sender.Watches.Revisions.LastRead = answer.Header?.Revision ?? 0;
+        _sender.Watches.Revisions.OnRead(answer.Header?.Revision ?? 0);
         return _prefix.Strip(answer);
     }
 

@@ -159,14 +159,11 @@ public sealed class Session : IKvSession
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _client.Sender.Disposed);
         while (true)
         {
-            try
-            {
-                await Task.Delay(LongTimes.Pause(wait), time, stop.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
+            // A replaced store may lack the lease, so that ends the wait early.
+            await _client.Sender.Watches.NextReplacement.WaitAsync(LongTimes.Pause(wait), time, stop.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (stop.IsCancellationRequested)
                 return _closing.IsCancellationRequested ? SessionEnd.Closed : SessionEnd.NotRenewed;
-            }
 
             var left = timeToLive - time.GetElapsedTime(sentAt);
             if (left <= TimeSpan.Zero)

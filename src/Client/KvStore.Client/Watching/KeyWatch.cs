@@ -15,6 +15,7 @@ public sealed class KeyWatch : IKeyWatch
     private readonly CancellationTokenSource _closing;
     private readonly IAsyncEnumerator<WatchResponse> _answers;
     private Task<bool>? _step;
+    private int _isDisposed;
 
     private KeyWatch(Watcher watcher, CancellationTokenSource closing, IAsyncEnumerator<WatchResponse> answers)
     {
@@ -60,6 +61,8 @@ public sealed class KeyWatch : IKeyWatch
     /// <summary>Ends the watch.</summary>
     public async ValueTask DisposeAsync()
     {
+        if (Interlocked.Exchange(ref _isDisposed, 1) != 0)
+            return;
         await _closing.CancelAsync().ConfigureAwait(false);
         try
         {

@@ -38,10 +38,14 @@ internal sealed class SharedStreams(CallSender sender)
     private readonly List<SharedStream> _sealed = [];
     private long _waitingBytes;
     private long? _warnedAt;
+    private TaskCompletionSource _replaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public Lock Gate { get; } = new();
 
     public StoreRevisions Revisions { get; } = new(sender);
+
+    /// <summary>Completes when a watch next finds that the store was replaced.</summary>
+    public Task NextReplacement => Volatile.Read(ref _replaced).Task;
 
     public long WaitingBytes => Volatile.Read(ref _waitingBytes);
 
@@ -50,7 +54,7 @@ internal sealed class SharedStreams(CallSender sender)
         lock (Gate)
         {
             // A start in the future is allowed, so only a read shows that the store has had the revision before it.
-            watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.LastRead);
+            watch.Seen = Math.Min(Math.Max(watch.Request.StartRevision, 1) - 1, Revisions.HighestRead);
             if (!watch.IsEnded)
                 Place(watch);
         }
@@ -160,6 +164,7 @@ internal sealed class SharedStreams(CallSender sender)
         if (_warnedAt is { } last && sender.Options.Time.GetElapsedTime(last) < WarningPause)
             return;
         _warnedAt = sender.Options.Time.GetTimestamp();
+        Interlocked.Exchange(ref _replaced, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         // The logger is code of the application.
         _ = Task.Run(() => sender.Telemetry.Log.StoreReplaced(reason));
     }

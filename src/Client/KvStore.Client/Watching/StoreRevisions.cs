@@ -12,15 +12,17 @@ internal sealed class StoreRevisions(CallSender sender)
 #pragma warning restore CA1001
 {
     private readonly SemaphoreSlim _reading = new(1);
-    private long _lastRead;
+    private long _highestRead;
     private long _readsBegun;
     private (long Number, ResponseHeader? Header) _last;
 
-    /// <summary>The revision in the answer to the client's last read of keys. The store has had it.</summary>
-    public long LastRead
+    /// <summary>The highest revision in an answer to the client's reads of keys. The store has had it.</summary>
+    public long HighestRead => Volatile.Read(ref _highestRead);
+
+    public void OnRead(long revision)
     {
-        get => Volatile.Read(ref _lastRead);
-        set => Volatile.Write(ref _lastRead, value);
+        for (var highest = HighestRead; revision > highest;)
+            highest = Interlocked.CompareExchange(ref _highestRead, revision, highest);
     }
 
     /// <summary>The header of a read that began after this call. It waits for the end of an outage. Null if the read is refused or not needed any more.</summary>
@@ -59,7 +61,7 @@ internal sealed class StoreRevisions(CallSender sender)
     {
         var request = new RangeRequest { Key = watched.Key.IsEmpty ? KeyRange.All.Key : watched.Key, CountOnly = true };
         var answer = await sender.ReadAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, CancellationToken.None).ConfigureAwait(false);
-        LastRead = answer.Header.Revision;
+        OnRead(answer.Header.Revision);
         return answer.Header;
     }
 }
