@@ -139,8 +139,12 @@ public sealed class GrpcMiddleware
         // As in Go's server. The caller has given up already, so its request must have no effect.
         if (call.Timeout == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
-        if (call.Memory is { HasTooMuch: true })
+        if (call.Memory is { HasTooMuch: true } full)
+        {
+            full.OnRefused();
             return RequestBudget.TooManyRequests;
+        }
+
         var encoding = call.Headers.GrpcEncoding;
         if (encoding.Count > 0 && encoding[0] is { Length: > 0 } name && name is not ("identity" or GzipMessage.Encoding))
             return GrpcTexts.NoDecompressor(name, isServer: true);

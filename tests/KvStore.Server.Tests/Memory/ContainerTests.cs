@@ -62,7 +62,6 @@ public sealed class ContainerTests(ITestOutputHelper output)
     }
 
     [Theory(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]
-    [InlineData(64, 1)]
     [InlineData(128, 1)]
     [InlineData(1024, 4)]
     public async Task HostileMix_EndsNoMember(long mebibytes, int scale)

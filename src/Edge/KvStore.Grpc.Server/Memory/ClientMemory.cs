@@ -26,6 +26,9 @@ public sealed class ClientMemory
     private long _bytesMax;
     private long _heldBytes;
     private long _idleBytes;
+
+    // What closed connections still held at the last look.
+    private long _closingBytes;
     private int _freeBlocks;
 
     /// <param name="bytesMax">The first limit.</param>
@@ -102,12 +105,12 @@ public sealed class ClientMemory
         if (HeldBytes < BytesMax)
             return false;
         lock (_lock)
-            return connectionBytes * _connections.Count >= HeldBytes - ConnectionBytes;
+            return HeldBytes > BytesMax / 8 * 9 || connectionBytes * _connections.Count >= HeldBytes - ConnectionBytes;
     }
 
     internal void Add(long bytes)
     {
-        if (Interlocked.Add(ref _heldBytes, bytes) > BytesMax / 8 * 9 && bytes > 0)
+        if (Interlocked.Add(ref _heldBytes, bytes) - Volatile.Read(ref _closingBytes) > BytesMax / 8 * 9 && bytes > 0)
             CloseLargest(above: BytesMax);
     }
 
@@ -149,6 +152,7 @@ public sealed class ClientMemory
             {
                 _connections.Remove(memory);
                 _idleBytes -= bytes;
+                Volatile.Write(ref _closingBytes, 0);
             }
         }
     }
@@ -158,7 +162,7 @@ public sealed class ClientMemory
     {
         lock (_lock)
         {
-            if (_idleBytes + bytes > Volatile.Read(ref _bytesMax) / 3 * 2)
+            if (_idleBytes + bytes > Volatile.Read(ref _bytesMax) / 3 * 2 || HeldBytes > BytesMax / 8 * 9)
                 return false;
             _idleBytes += bytes;
             return _connections.Add(memory);
@@ -171,8 +175,17 @@ public sealed class ClientMemory
         ConnectionMemory? largest;
         lock (_lock)
         {
-            largest = HeldBytes > above ? _connections.Where(static connection => !connection.IsClosed).MaxBy(static connection => connection.Bytes) : null;
-            largest?.StopCounting();
+            long open = 0;
+            largest = null;
+            foreach (var connection in _connections.Where(static connection => !connection.IsClosed))
+            {
+                open += connection.Bytes;
+                largest = largest is null || connection.Bytes > largest.Bytes ? connection : largest;
+            }
+
+            Volatile.Write(ref _closingBytes, HeldBytes - open);
+            largest = open > above ? largest : null;
+            largest?.MarkClosed();
         }
 
         if (largest is not null)

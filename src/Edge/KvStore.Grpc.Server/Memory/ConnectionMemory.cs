@@ -33,6 +33,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private long _bytes;
     private long _earlyHeaderBytes;
     private long _waitingBytes;
+    private int _refusedCalls;
+    private int _olderRefusedCalls;
+    private volatile bool _isClosed;
     private int _earlyCalls;
     private int _spareCalls;
     private int _unusedCalls;
@@ -49,7 +52,7 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     internal bool HasTooMuch => IsClosed || _all.IsTooMuch(Bytes);
 
     /// <summary>True if the connection was closed to free its memory. What it has received must not be read any more.</summary>
-    internal bool IsClosed => Bytes < NotCounted / 2;
+    internal bool IsClosed => _isClosed;
 
     internal bool IsAllUsedUp => _all.HeldBytes >= _all.BytesMax;
 
@@ -103,6 +106,17 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             Add(bytes);
     }
 
+    /// <summary>
+    /// If its client has not ended a refused stream, the web server keeps it for five seconds. So a client that goes on opening streams
+    /// soon loses its connection.
+    /// </summary>
+    internal void OnRefused()
+    {
+        lock (_lock)
+            _refusedCalls++;
+        Add(CallBytes);
+    }
+
     /// <summary>Counts large headers that have arrived, until their call begins.</summary>
     internal void OnHeaders(int bytes)
     {
@@ -151,7 +165,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         long bytes;
         lock (_lock)
         {
-            var calls = _unusedCalls + _earlyCalls - (_earlyCalls / 2);
+            var calls = _unusedCalls + _olderRefusedCalls + _earlyCalls - (_earlyCalls / 2);
+            (_olderRefusedCalls, _refusedCalls) = (_refusedCalls, 0);
             bytes = ((long)calls * CallBytes) + (BytesPerHeaderByte * (_earlyHeaderBytes - (_earlyHeaderBytes / 2)));
             (_earlyCalls, _earlyHeaderBytes) = (_earlyCalls / 2, _earlyHeaderBytes / 2);
             _spareCalls -= _unusedCalls;
@@ -164,8 +179,10 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// <summary>Counts the part of the connection's flow-control window that waiting requests may fill. Returns the sum.</summary>
     internal long AddWaiting(long bytes) => Interlocked.Add(ref _waitingBytes, bytes);
 
-    /// <summary>The connection is about to free all its memory.</summary>
-    internal void StopCounting()
+    /// <summary>Its memory counts until the connection has ended, which takes a while on a busy member.</summary>
+    internal void MarkClosed() => _isClosed = true;
+
+    private void StopCounting()
     {
         if (Interlocked.Exchange(ref _bytes, NotCounted) is > NotCounted / 2 and var bytes)
             _all.Add(-Math.Max(bytes, 0));

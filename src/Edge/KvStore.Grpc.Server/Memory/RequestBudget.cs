@@ -50,9 +50,10 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
         {
             // If waiting requests filled the window of their connection, those that have their turn could not arrive.
             var mayWait = connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
-            return mayWait && await _turns.TakeInTurnAsync(Copies * bytes, http.Abort, _waitMax, cancellationToken).ConfigureAwait(false) is { } held
-                ? new HeldRequest(_turns, held)
-                : throw new GrpcException(TooManyRequests);
+            if (mayWait && await _turns.TakeInTurnAsync(Copies * bytes, http.Abort, _waitMax, cancellationToken).ConfigureAwait(false) is { } held)
+                return new HeldRequest(_turns, held);
+            connection.OnRefused();
+            throw new GrpcException(TooManyRequests);
         }
         finally
         {
