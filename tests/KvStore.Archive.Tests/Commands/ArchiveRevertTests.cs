@@ -23,7 +23,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         (await member.Client.Maintenance.StatusAsync()).Header.Revision.Should().Be(revision);
 
         await member.SucceedAsync(revert);
-        (await member.SucceedAsync("get", "a/", "c")).Should().Be("a/deleted\nold\na/newer\nnew\na/same\nold\na/z\nold\nb,c/leased\nold\n");
+        (await member.SucceedAsync("get", "a/", "b0")).Should().Be("a/deleted\nold\na/newer\nnew\na/same\nold\na/z\nold\nb,c/leased\nold\n");
         (await member.SucceedAsync("lease", "timetolive", alive, "--keys")).Should().Contain("[b,c/leased]");
 
         (await member.SucceedAsync([.. revert, "--delete-newer", "--without-lease"])).Should()
