@@ -7,8 +7,7 @@ namespace KvStore.TestRunner;
 /// <param name="HasQuietTests">Some of its tests check timing or memory, and have the machine to themselves.</param>
 internal sealed record TestProject(string Name, string Program, bool StartsPrograms, bool HasQuietTests)
 {
-    /// <summary>A collection with this name is run when all other tests are over.</summary>
-    public const string QuietCollection = "WholeMachine";
+    private const string QuietTrait = "Trait(\"Machine\", \"quiet\")";
 
     /// <summary>Those that take longest start first, so that none of them runs alone at the end.</summary>
     private static readonly string[] Longest = ["Interop", "Server", "Client", "Proxy", "Node", "StateMachine", "Mvcc", "Api"];
@@ -21,11 +20,11 @@ internal sealed record TestProject(string Name, string Program, bool StartsProgr
            let place = Array.FindIndex(Longest, word => name == $"KvStore.{word}.Tests")
            orderby place < 0 ? int.MaxValue : place, name
            let built = Path.Combine(path, "bin", "Release", "net10.0")
-           select new TestProject(name, Path.Combine(built, name), StartsOne(path), File.Exists(Path.Combine(path, QuietCollection + ".cs"))),
+           select new TestProject(name, Path.Combine(built, name), Mentions(path, "Checkout.Server", "Checkout.Ctl"), Mentions(path, QuietTrait)),
     ];
 
-    /// <summary>Every test finds the programs through <c>Checkout</c>.</summary>
-    private static bool StartsOne(string path) =>
+    /// <summary>Every test finds the programs through <c>Checkout</c>, and every quiet one has the trait.</summary>
+    private static bool Mentions(string path, params string[] words) =>
         Directory.EnumerateFiles(path, "*.cs", SearchOption.AllDirectories).Select(File.ReadAllText).Any(text =>
-            text.Contains("Checkout.Server", StringComparison.Ordinal) || text.Contains("Checkout.Ctl", StringComparison.Ordinal));
+            words.Any(word => text.Contains(word, StringComparison.Ordinal)));
 }
