@@ -11,6 +11,9 @@ internal sealed class Interruption : IDisposable
     private const int BrokenPipe = 13;
     private const int Terminate = 15;
 
+    /// <summary>.NET starts a thread for a signal's handler. So the end of a reader that the same interrupt has killed may be noticed first.</summary>
+    private static readonly TimeSpan HandlerDelayMax = TimeSpan.FromMilliseconds(200);
+
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _terminating = new();
     private readonly List<PosixSignalRegistration> _registrations = [];
@@ -80,6 +83,8 @@ internal sealed class Interruption : IDisposable
     /// <summary>An interrupt has priority over a reader that is gone: a terminal interrupts both programs, and the shell checks how the first one ended.</summary>
     private int SignalBehind(ExitCode code)
     {
+        if (_isReaderGone && code == ExitCode.Interrupted)
+            SpinWait.SpinUntil(() => _signal != 0, HandlerDelayMax);
         if (_signal == HangUp || (code == ExitCode.Interrupted && _signal != 0))
             return _signal;
         return _isReaderGone ? BrokenPipe : 0;
