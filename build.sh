@@ -178,6 +178,7 @@ test_machines() {
   export KVSTORE_SUITES=${KVSTORE_SUITES:-bookworm trixie} KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin"
   for suite in bookworm $KVSTORE_SUITES; do tests/machines/prepare.sh "$suite"; done
   need_etcd
+  need_program strace "to kill commands halfway"
   [[ "$classes" != *Kubernetes* ]] || need_kubernetes
   [[ "$classes" != *Kubeadm* ]] || { need_kubernetes && need_linker && tests/machines/kubeadm/nodes.sh prepare; } || say "the tests of kubeadm will fail"
   [[ "$classes" != *ImageTests* && "$classes" != *Compose* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||

@@ -27,7 +27,7 @@ mkdir "$tree/lib/kvstore/as-etcd"
 ln -s ../kvstore "$tree/lib/kvstore/as-etcd/etcd"
 ln -s ../kvctl "$tree/lib/kvstore/as-etcd/etcdctl"
 ln -s ../kvctl "$tree/lib/kvstore/as-etcd/etcdutl"
-install "$root/deploy/backup/backup.sh" "$root/deploy/certs/make-certs.sh" "$tree/share/kvstore/"
+install "$root/deploy/backup/backup.sh" "$root/deploy/certs/make-certs.sh" "$root/deploy/move/move.sh" "$tree/share/kvstore/"
 
 sed -E "s|^ExecStart=[^ ]*|ExecStart=$prefix/bin/kvstore|; s|file:///usr/share|file://$prefix/share|" \
   "$root/deploy/systemd/kvstore.service" >"$tree/lib/systemd/system/kvstore.service"

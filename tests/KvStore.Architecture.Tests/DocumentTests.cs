@@ -10,7 +10,7 @@ public sealed partial class DocumentTests
     /// <summary>Pages and folders that are read by looking something up.</summary>
     private static readonly string[] _references =
     [
-        "docs/BENCHMARKS.md", "docs/CLIENT.md", "docs/COMPATIBILITY.md", "docs/KVCTL.md", "docs/OPERATIONS.md",
+        "docs/BENCHMARKS.md", "docs/CLIENT.md", "docs/COMPATIBILITY.md", "docs/KVCTL.md",
         "docs/internals/ARCHITECTURE.md", "docs/internals/testing/",
     ];
 
@@ -93,7 +93,8 @@ public sealed partial class DocumentTests
     /// <summary>The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.</summary>
     private static IEnumerable<string> Headings(string text) =>
         HeadingPattern().Matches(CodePattern().Replace(text, "")).Select(static match =>
-            string.Concat(match.Groups[1].Value.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-' or '_')).Replace(' ', '-'));
+            string.Concat(match.Groups[1].Value.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-' or '_')).Replace(' ', '-'))
+            .Concat(AnchorPattern().Matches(text).Select(static match => match.Groups[1].Value));
 
     [GeneratedRegex(@"\]\(([^)\s]+)\)")]
     private static partial Regex LinkPattern();
@@ -103,6 +104,9 @@ public sealed partial class DocumentTests
 
     [GeneratedRegex(@"^#+ +(.*?) *$", RegexOptions.Multiline)]
     private static partial Regex HeadingPattern();
+
+    [GeneratedRegex("<a id=\"([^\"]+)\">")]
+    private static partial Regex AnchorPattern();
 
     [GeneratedRegex(@"^```.*?^```", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex CodePattern();

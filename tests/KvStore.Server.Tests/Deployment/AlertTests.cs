@@ -20,6 +20,25 @@ public sealed partial class AlertTests
         SubHeading().Matches(described).Select(match => match.Groups[1].Value).Should().Equal(alerts);
     }
 
+    /// <summary>Installed alerts and the `kvctl doctor` of earlier releases have these links. Never remove one.</summary>
+    [Fact]
+    public void LinksOfReleases_StillLeadToTheirTopics()
+    {
+        const string Alerts = "alarmraised archivebehind archivehasgap audittrailbehind certificateexpires filedescriptorslow keymemorylow "
+            + "leaderchangesoften logsyncslow memberdown membermissing memberstalled noleader peersslow proposalsfail quorumatrisk requestsfail "
+            + "spacelow spacerunsout storewriteslow";
+        Heading().Matches(Guide).Select(match => AnchorOf(match.Groups[1].Value)).Should().Contain(Alerts.Split(' '));
+
+        var pages = from Match link in MovedPart().Matches(Guide)
+                    from anchor in link.Groups["anchor"].Captures
+                    select $"{anchor.Value} {link.Groups["page"].Value}";
+        pages.Should().Contain(
+        [
+            "a-member-with-the-wrong-data DISASTER", "a-slow-disk SPACE", "add-and-remove-members MEMBERS", "auth USERS", "certificates CERTIFICATES",
+            "compaction SPACE", "first-start FIRST-START", "logs HEALTH",
+        ]);
+    }
+
     [Fact]
     public async Task Rules_PassTheirTestsInPromtool()
     {
@@ -51,6 +70,9 @@ public sealed partial class AlertTests
 
     [GeneratedRegex(@"\]\(#([^)]+)\)")]
     private static partial Regex Link();
+
+    [GeneratedRegex("""(<a id="(?<anchor>[^"]+)"></a>)+\[[^\]]+\]\(operations/(?<page>[A-Z-]+)\.md""")]
+    private static partial Regex MovedPart();
 
     [GeneratedRegex(@"[^a-z0-9 -]")]
     private static partial Regex OtherSign();

@@ -1,22 +1,23 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using KvStore.Platform.Linux;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The administrator's folder and one member over TLS, both on this machine. Only the guide's settings.sh is adapted: one member, loopback,
-/// free ports, and the scripts of the checkout.
+/// The administrator's folder and one member over TLS, both on this machine. Blocks run in a shell without options. Only their paths and
+/// ports are adapted.
 /// </summary>
 internal sealed partial class LocalMachine : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
 
     private readonly TestFolder _folder = new();
-    private readonly int[] _ports = [.. FreePorts.Take(3)];
+    private readonly int _port = ThreeInARow();
     private readonly Dictionary<string, string> _environment = new()
     {
-        ["PATH"] = string.Join(':', Path.GetDirectoryName(Checkout.Ctl), Path.GetDirectoryName(Checkout.Etcdctl), Environment.GetEnvironmentVariable("PATH")),
+        ["PATH"] = string.Join(':', new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }.Select(Path.GetDirectoryName).Append(Environment.GetEnvironmentVariable("PATH"))),
         // The defaults of 2 and 5 s are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
@@ -29,37 +30,31 @@ internal sealed partial class LocalMachine : IDisposable
 
     public string PathOf(string name) => _folder.Combine(name);
 
-    /// <summary>Starts the member with the settings that the guide gives to members, and further flags.</summary>
+    /// <summary>Starts the member with the settings of its file, and further flags.</summary>
     public async Task StartAsync(params string[] flags)
     {
-        foreach (var script in new[] { "certs/make-certs.sh", "backup/backup.sh" })
+        foreach (var script in new[] { "backup/backup.sh", "move/move.sh" })
             File.CreateSymbolicLink(PathOf(Path.GetFileName(script)), Path.Combine(Checkout.Root, "deploy", script));
-        await File.WriteAllTextAsync(PathOf("settings.sh"), Adapt(OperationsGuide.Block("settings")));
-        await RunBlockAsync("certificates");
-        await ShellAsync("./make-certs.sh certs member member1 127.0.0.1,localhost");
-
-        var settings = File.ReadLines(Path.Combine(Checkout.Root, "deploy/systemd/kvstore.env")).Where(line => line.StartsWith("ETCD_", StringComparison.Ordinal))
-            .Select(line => Adapt(line).Split('=', 2)).ToDictionary(pair => pair[0], pair => pair[1]);
-        settings["ETCD_INITIAL_CLUSTER"] = settings["ETCD_INITIAL_CLUSTER"].Split(',')[0];
-        _member = new ServerProcess(Checkout.Server, "member1", _ports[0], _ports[1], flags, settings);
+        await ShellAsync(FormattableString.Invariant($"""
+            mkdir cluster
+            echo ETCD_DATA_DIR=$PWD/data | tee kvstore.env > cluster/settings.env
+            kvctl cluster create member1=127.0.0.1:{_port}
+            kvctl member install cluster/member1.member --config-dir .
+            """));
+        _member = new ServerProcess(Checkout.Server, "member1", _port, _port + 1, flags, EnvironmentFile.Read(PathOf("kvstore.env")).Values);
         _member.Start();
         await _member.UntilReadyAsync();
     }
 
-    public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{OperationsGuide.Block(name)}");
+    public async Task<string> RunBlockAsync(string name, string variables = "") => OutputOf(name, await PasteAsync($"{variables}\n{OperationsGuide.Block(name)}"));
 
-    /// <summary>Runs commands that must succeed, and returns their standard output.</summary>
-    public async Task<string> ShellAsync(string commands)
-    {
-        var result = await AttemptAsync(commands);
-        Assert.True(result.ExitCode == 0, $"{commands}\n{result}");
-        return result.Output;
-    }
+    /// <summary>Runs a test's own commands, which must succeed, and returns their standard output.</summary>
+    public async Task<string> ShellAsync(string commands) => OutputOf(commands, await AttemptAsync(commands));
 
-    public Task<ProcessResult> AttemptAsync(string commands) => RunAsync("-euo", "pipefail", "-c", ". ./settings.sh\n" + commands);
+    public Task<ProcessResult> AttemptAsync(string commands) => RunAsync($"set -euo pipefail\n{commands}");
 
-    /// <summary>Runs commands in a shell without options, with this machine's folder for that of a member.</summary>
-    public Task<ProcessResult> PasteAsync(string commands) => RunAsync("-c", ". ./settings.sh\n" + Adapt(commands));
+    /// <summary>Runs commands in a shell without options, with this machine's folder for those of a member.</summary>
+    public Task<ProcessResult> PasteAsync(string commands) => RunAsync(Adapt(commands));
 
     /// <summary>Stops the member for the time of a procedure.</summary>
     public async Task WhileStoppedAsync(Func<Task> procedure)
@@ -76,9 +71,18 @@ internal sealed partial class LocalMachine : IDisposable
         _folder.Dispose();
     }
 
-    private async Task<ProcessResult> RunAsync(params string[] arguments)
+    private static int ThreeInARow() =>
+        Enumerable.Range(0, 100).Select(static _ => FreePorts.Take(3)).First(static ports => ports[2] == ports[0] + 2)[0];
+
+    private static string OutputOf(string what, ProcessResult result)
     {
-        using var child = ChildProcess.Start("bash", arguments, _environment, _folder.Path);
+        Assert.True(result.ExitCode == 0, $"{what}\n{result}");
+        return result.Output;
+    }
+
+    private async Task<ProcessResult> RunAsync(string commands)
+    {
+        using var child = ChildProcess.Start("bash", ["-c", $"[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}"], _environment, _folder.Path);
         child.Input.Close();
         await child.WaitForExitAsync(Limit);
         return new ProcessResult(child.ExitCode, child.Output, child.Errors);
@@ -86,12 +90,11 @@ internal sealed partial class LocalMachine : IDisposable
 
     private string Adapt(string text)
     {
-        // All ports in one pass: a free port may begin with the digits of another port of the guide.
-        text = Port().Replace(text, port => _ports[int.Parse(port.Value, CultureInfo.InvariantCulture) - 2379].ToString(CultureInfo.InvariantCulture));
-        return Folder().Replace(text, _ => _folder.Path).Replace("10.0.0.", "127.0.0.", StringComparison.Ordinal).Replace("'1 2 3'", "1", StringComparison.Ordinal);
+        text = Port().Replace(text, port => (_port + int.Parse(port.ValueSpan, CultureInfo.InvariantCulture) - 2379).ToString(CultureInfo.InvariantCulture));
+        return Folder().Replace(text, _ => _folder.Path).Replace("member configure", "member configure --config-dir .", StringComparison.Ordinal);
     }
 
-    [GeneratedRegex("2379|2380|2381")]
+    [GeneratedRegex(@"(?<=:)(2379|2380|2381)\b")]
     private static partial Regex Port();
 
     [GeneratedRegex("/(usr/share|var/lib|etc)/kvstore")]

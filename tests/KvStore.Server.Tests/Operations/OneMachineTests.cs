@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The blocks of the guide that need no ssh, systemd, cron or apt.</summary>
+/// <summary>The blocks of the guide that need no systemd, cron or apt.</summary>
 public sealed class OneMachineTests : IDisposable
 {
     private readonly LocalMachine _machine = new();
@@ -11,9 +11,9 @@ public sealed class OneMachineTests : IDisposable
     public async Task Health_Space_Downgrade_AsWritten()
     {
         await _machine.StartAsync("--quota-backend-bytes", "2500000");
-        (await _machine.RunBlockAsync("health")).Should().Contain("[+]linearizable_read ok");
-        (await _machine.RunBlockAsync("slow-disk")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
-        (await _machine.AttemptAsync(OperationsGuide.Block("corrupt"))).Errors.Should().Contain("no member is named by an alarm CORRUPT");
+        await _machine.RunBlockAsync("health");
+        (await _machine.RunBlockAsync("probes", "ADDRESS=127.0.0.1")).Should().Contain("[+]linearizable_read ok");
+        (await _machine.RunBlockAsync("slow-disk", "ADDRESS=127.0.0.1")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
 
         var full = await _machine.AttemptAsync("head -c 1000000 /dev/zero > value; for i in 1 2 3 4 5; do kvctl put k < value; done");
         full.Errors.Should().Contain("database space exceeded");
@@ -30,9 +30,11 @@ public sealed class OneMachineTests : IDisposable
     {
         await _machine.StartAsync("--bcrypt-cost", "4");
         await _machine.RunBlockAsync("backup");
-        (await _machine.RunBlockAsync("backup-verify")).Should().ContainEquivalentOf("total keys");
+        (await _machine.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*)")).Should().ContainEquivalentOf("total keys");
         await _machine.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
-        await _machine.RunBlockAsync("backup-user");
+        await _machine.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
+        await _machine.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third");
+        File.Delete(_machine.PathOf("cluster/root.key"));
         await _machine.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
         (await _machine.ShellAsync("kvctl --user root:second put k v")).Should().Be("OK\n");
         (await _machine.AttemptAsync("kvctl --user root:first get k")).Errors.Should().Contain("authentication failed");
@@ -42,7 +44,7 @@ public sealed class OneMachineTests : IDisposable
         var kept = Backups();
         kept.Should().HaveCount(2).And.StartWith(before[1]);
 
-        var refused = await _machine.AttemptAsync("KVCTL_CERT=certs/client.crt KVCTL_KEY=certs/client.key ./backup.sh backups 1");
+        var refused = await _machine.AttemptAsync("KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key ./backup.sh backups 1");
         refused.ExitCode.Should().Be(1);
         refused.Errors.Should().Contain("no member gave a snapshot");
         Backups().Should().Equal(kept);
@@ -57,13 +59,17 @@ public sealed class OneMachineTests : IDisposable
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, _machine.PathOf("etcd-data"), "--force-new-cluster");
         etcd.Start();
         await etcd.UntilReadyAsync();
-        await File.AppendAllTextAsync(_machine.PathOf("settings.sh"), $"{OperationsGuide.Block("etcd-settings")}etcd_url=http://{etcd.Endpoint} etcd_access=()\n");
-        (await _machine.RunBlockAsync("compare")).Should().Be("both have the same 2 keys\n");
+        var settings = $"export MOVE_ETCD_URL=http://{etcd.Endpoint}";
+        (await _machine.RunBlockAsync("compare", settings)).Should().Be("both have the same 2 keys\n");
 
-        var differing = await _machine.AttemptAsync(@"printf '\0\n\376' | at_etcd put bytes; at_etcd put late 1; compare");
+        var differing = await _machine.AttemptAsync($$"""
+            {{settings}}
+            (unset KVCTL_{CACERT,CERT,KEY}; export KVCTL_ENDPOINTS=$MOVE_ETCD_URL; printf '\0\n\376' | kvctl put bytes; kvctl put late 1)
+            ./move.sh compare
+            """);
         differing.ExitCode.Should().Be(1);
         differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
-        (await _machine.RunBlockAsync("from-etcd")).Should().Contain("Snapshot saved at from-etcd.db");
+        (await _machine.RunBlockAsync("from-etcd", settings)).Should().Contain("Snapshot saved at from-etcd.db");
     }
 
     public void Dispose() => _machine.Dispose();

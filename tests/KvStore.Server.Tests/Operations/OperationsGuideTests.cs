@@ -28,12 +28,43 @@ public sealed partial class OperationsGuideTests
     }
 
     [Fact]
+    public void FirstStart_IsOneCommandAndThreeOnEachMember_AlsoInTheReadme()
+    {
+        var (create, start) = (OperationsGuide.Block("create").TrimEnd(), OperationsGuide.Block("first-start").TrimEnd().Split(" &&\n  "));
+        start.Should().HaveCount(3);
+        start.Append(create).Should().AllSatisfy(command => command.Should().NotContainAny("\n", ";", "|", "&"));
+        File.ReadAllText(Path.Combine(Checkout.Root, "README.md")).Should().ContainAll(create, "apt-get install ./kvstore_", "kvctl member install ", start[2]);
+    }
+
+    /// <summary>TAKEOVER is not one of the guide's pages.</summary>
+    [Fact]
+    public void EveryPlaybook_IsOnThePageOfItsTask_WithTheVariablesOfItsManual()
+    {
+        var manual = File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operations/ANSIBLE.md"));
+        var playbooks = Directory.GetFiles(Path.Combine(Checkout.Root, "deploy/ansible/playbooks"), "*.yml").Select(Path.GetFileNameWithoutExtension);
+        OperationsGuide.Playbooks.Keys.Append("takeover").Should().BeEquivalentTo(playbooks);
+        foreach (var (name, block) in OperationsGuide.Playbooks)
+        {
+            block.Should().MatchRegex($$"""^ansible-playbook -i inventory.yml kvstore.cluster.{{name}}( -e "( ?kvstore_\w+=\$\{\w+:\?\})+")?\n$""");
+            var row = Array.Find(manual, line => line.StartsWith($"| `{name}` |", StringComparison.Ordinal)) ?? "";
+            Variable().Matches(block).Select(match => match.Value).Should().BeSubsetOf(Variable().Matches(row).Select(match => match.Value));
+        }
+    }
+
+    [Fact]
+    public void NoBlock_DefinesAFunction_OrReachesAnotherMachine() =>
+        Assert.All(OperationsGuide.Blocks, block => block.Single().Should().NotContainAny("() {", "ssh ", "set -e"));
+
+    [Fact]
     public async Task EveryBlock_IsValidBash()
     {
         foreach (var block in OperationsGuide.Blocks)
             (await ChildProcess.RunAsync("bash", ["-n", "-c", block.Single(), block.Key])).Should().Be(new ProcessResult(0, "", ""));
     }
 
-    [GeneratedRegex("""(?:RunBlockAsync|SaveBlockAsync)\("([^"]+)["]""")]
+    [GeneratedRegex("""(?:RunBlockAsync|OperationsGuide\.Block)\("([^"]+)["]""")]
     private static partial Regex BlockCall();
+
+    [GeneratedRegex(@"kvstore_\w+")]
+    private static partial Regex Variable();
 }

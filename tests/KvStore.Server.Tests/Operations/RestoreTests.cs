@@ -3,14 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The restore of the guide and that of members.sh, with real data in one folder. The tools that reach other machines are stand-ins.</summary>
+/// <summary>The restore of the guide and that of members.sh, with real data in one folder. kubectl is a stand-in.</summary>
 public sealed class RestoreTests : IDisposable
 {
-    private static readonly string Guide = """
-        install() { :; }; chown() { :; }; systemctl() { echo "systemctl $*"; }
-        on() (eval "$2"); send() { cp "$2" "$3"; }; start() { echo started; }
-
-        """ + OperationsGuide.Block("restore");
+    private static readonly string Guide = $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
 
     /// <summary>The functions of the script, for one pod.</summary>
     private static readonly string Kubernetes = Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh"))) + """
@@ -21,20 +17,6 @@ public sealed class RestoreTests : IDisposable
         """;
 
     private readonly LocalMachine _machine = new();
-
-    [Fact]
-    public async Task DamagedBackup_InAShellWithoutOptions_StopsAndMovesNothing()
-    {
-        await _machine.StartAsync();
-        // One file is cut off. The other has a valid structure, so only the restore itself finds its wrong hash.
-        await _machine.ShellAsync("kvctl snapshot save good.db; head -c 5000 good.db > cut.db; { head -c -32 good.db; printf %32s; } > changed.db");
-        foreach (var backup in new[] { "cut.db", "changed.db" })
-        {
-            var result = await _machine.PasteAsync($"BACKUP={backup}\n{Guide}");
-            (result.ExitCode, result.Output).Should().Be((1, $"restoring {backup}\n"));
-            Directory.GetDirectories(_machine.PathOf(""), "data*").Select(Path.GetFileName).Should().Equal("data");
-        }
-    }
 
     [Fact]
     public async Task EveryRestore_OfAnOldOrANewBackup_RaisesTheRevision_AndItsDirectoryIsSynced()
@@ -50,14 +32,12 @@ public sealed class RestoreTests : IDisposable
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>
             {
-                // Both name the old data by the second, and take longer than that on real machines.
-                await _machine.ShellAsync("while [ -e data-before-$(date -u +%Y%m%dT%H%M%SZ) ]; do sleep 0.05; done");
                 var result = await _machine.PasteAsync($"BACKUP={backup}\n{restore}");
                 result.ExitCode.Should().Be(0, result.ToString());
                 events.Take();
             });
             events.Take().Should().Contain("open .", "a starting member syncs the name of its data directory");
-            var revision = long.Parse(await _machine.ShellAsync("revision"), CultureInfo.InvariantCulture);
+            var revision = long.Parse(await _machine.ShellAsync("kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'"), CultureInfo.InvariantCulture);
             revision.Should().BeGreaterThan(seen, backup);
             seen = revision;
         }

@@ -1,40 +1,99 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>The majority is lost, and then all data. Authentication is on, and nobody can log in without a majority.</summary>
+/// <summary>A backup and a restore go wrong, the majority is lost, and then all data. Authentication is on, and nobody can log in without a majority.</summary>
 public sealed class DisasterTests(Releases releases)
 {
-    private const string LoseData = "on $n 'systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data'";
+    private const string LoseData = "systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data";
 
     [Fact]
-    public async Task LostQuorum_ThenLostCluster_AsWritten()
+    public async Task FailedBackup_FailedRestore_LostQuorum_ThenLostCluster_AsWritten()
     {
         await using var room = new MachineRoom(releases);
         await room.StartClusterAsync();
         await room.RunBlockAsync("auth-enable", "ROOT_PASSWORD=secret");
         await room.ShellAsync("kvctl put greeting hello");
-        await room.RunBlockAsync("backup");
+        var writers = new Writers(room);
+        await writers.StartAsync();
+        await BackUpAsync(room);
+        await GiveUpRestoreAsync(room);
+        await writers.StopAsync();
+        await writers.ExpectAllOnEveryMemberAsync();
+
+        await ForceNewClusterAsync(room);
+        await writers.ExpectAllOnEveryMemberAsync();
+        await RestoreAsync(room);
+    }
+
+    /// <summary>Leaves one backup, and member 1 stopped.</summary>
+    private static async Task BackUpAsync(MachineRoom room)
+    {
+        (await room.FailBlockAsync("backup", "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key")).Should().Contain("no member gave a snapshot");
+        // Each download is killed before its end. Then the script is killed before it names its file.
+        (await room.FailBlockAsync("backup", MachineRoom.Killing("kvctl"))).Should().Contain("no member gave a snapshot");
+        await room.FailBlockAsync("backup", "mv() { kill -KILL $$; }; export -f mv");
+        (await room.ShellAsync("ls backups; cp acknowledged before-backup")).Should().MatchRegex(@"^\S+\.part\n$");
+
+        await room.RunBlockAsync("stop", on: 1);
+        (await room.RunBlockAsync("backup", "KVCTL_COMMAND_TIMEOUT=10s")).Should().MatchRegex("from https://10.0.0.[23]:2379");
+        (await room.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*.db)")).Should().ContainEquivalentOf("total keys");
+    }
+
+    private static async Task GiveUpRestoreAsync(MachineRoom room)
+    {
         await room.ShellAsync("head -c 5000 backups/*.db > damaged.db");
-        await room.FailBlockAsync("restore", "set +eu +o pipefail; BACKUP=damaged.db");
-        await room.ShellAsync("kvctl endpoint health; kvctl --endpoints $(client_url 1) put later too");
+        await room.FailBlockAsync("restore-bump", "BACKUP=damaged.db");
+        var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2);
+        (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("a running member uses");
 
-        await room.ShellAsync($"for n in 2 3; do {LoseData}; done");
+        // Killed before the exchange, and then with a damaged file.
+        await room.KillBlockAsync("restore", line, on: 1, calls: MachineRoom.Exchange, count: 2);
+        await room.SendAsync("damaged.db", 1, "backup.db");
+        await room.FailBlockAsync("restore-check", line, on: 1);
+        await room.FailBlockAsync("restore", line, on: 1);
+        await room.RunBlockAsync("start", on: 1);
+        await room.UntilHealthyAsync();
+
+        // Killed after the exchange, and then taken back as the page says.
+        await room.RunBlockAsync("stop", on: 2);
+        await room.KillBlockAsync("restore", line, on: 2, path: "/var/lib/kvstore/data/restoring");
+        await room.RunBlockAsync("restore", line, on: 2);
+        await room.ShellAsync("cd /var/lib/kvstore/data; mv member ../unwanted; mv before-*/member .", on: 2);
+        await room.RunBlockAsync("start", on: 2);
+        await room.UntilHealthyAsync();
+    }
+
+    private static async Task ForceNewClusterAsync(MachineRoom room)
+    {
+        await room.ShellAsync(LoseData, on: 2);
+        await room.ShellAsync(LoseData, on: 3);
         await room.FailAsync("kvctl --command-timeout 1s put never there");
-        await room.RunBlockAsync("quorum-lost", "SURVIVOR=1");
-        await room.RunBlockAsync("add-members", "NEW='2 3'");
+        await room.KillBlockAsync("quorum-lost", on: 1, count: 2);
+        await room.RunBlockAsync("quorum-lost", on: 1);
+        await room.RunBlockAsync("quorum-unset", on: 1);
+        await room.AddMemberAsync(2);
+        await room.AddMemberAsync(3);
         // The next start does not force a new cluster again.
-        await room.ShellAsync("start 1");
+        await room.RunBlockAsync("start-again", on: 1);
         (await room.VotersAsync()).Should().Be("member1 member2 member3");
-        (await room.ShellAsync("kvctl --endpoints $(client_url 3) get later")).Should().Be("later\ntoo\n");
+    }
 
-        await room.ShellAsync($"for n in 1 2; do {LoseData}; done");
+    private static async Task RestoreAsync(MachineRoom room)
+    {
+        await room.ShellAsync(LoseData, on: 2);
         await room.LoseServerAsync(3);
         await room.AddServersAsync(4);
-        await room.ShellAsync("set_members 1 2 4; prepare 4; configure 4 \"ETCD_INITIAL_CLUSTER=$(initial_cluster)\"");
-        await room.RunBlockAsync("restore");
-        (await room.ShellAsync("kvctl get greeting; kvctl get later")).Should().Be("greeting\nhello\n");
-        var seen = (await room.ShellAsync("kvctl put later again > /dev/null; revision")).Trim();
-        await room.RunBlockAsync("restore");
-        await room.ShellAsync($"[ $(revision) -gt {seen} ]");
-        await room.RunBlockAsync("health");
+        await room.RunBlockAsync("restore-machine", "OLD=member3 NEW=member4 ADDRESS=10.0.0.4");
+        await room.SendMemberFileAsync(4);
+        await room.RunBlockAsync("prepare", on: 4);
+        await room.RestoreAsync("backups/*.db", 1, 2, 4);
+        (await room.ShellAsync("kvctl get greeting; kvctl get $(tail -1 acknowledged)")).Should().Be("greeting\nhello\n");
+        (await room.ShellAsync("kvctl get load/ --prefix --print-value-only | comm -13 - <(sort before-backup)")).Should().BeEmpty();
+
+        // Again from the same file.
+        const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
+        var seen = (await room.ShellAsync($"kvctl put later again > /dev/null; {Revision}")).Trim();
+        await room.RestoreAsync("backups/*.db", 1, 2, 4);
+        await room.ShellAsync($"[ $({Revision}) -gt {seen} ] && [ -z \"$(kvctl get later)\" ]");
+        (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1)).Should().MatchRegex("^(before-\\S+\n){2}member\n$");
     }
 }

@@ -4,14 +4,12 @@ namespace KvStore.Machines.Tests;
 public sealed class LifeTests(Releases releases)
 {
     [Fact]
-    public async Task FirstStart_Health_Backups_Auth_Logs_AsWritten()
+    public async Task FirstStart_Settings_Backups_Auth_Logs_AsWritten()
     {
         await using var room = new MachineRoom(releases);
-        await room.OpenAsync();
-        await StartWithOneFailureAsync(room);
-        await ClosePeerPortAsync(room);
-        await room.RunBlockAsync("backup");
-        (await room.RunBlockAsync("backup-verify")).Should().ContainEquivalentOf("total keys");
+        await room.OpenAsync(1, 2, 3);
+        var writers = new Writers(room);
+        await StartWithMistakesAsync(room, writers);
         await room.RunBlockAsync("backup-cron");
         (await room.ShellAsync("cat /etc/cron.d/kvstore-backup")).Should().Contain("\n0 * * * * root ");
 
@@ -19,51 +17,102 @@ public sealed class LifeTests(Releases releases)
         await room.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
         var since = (await room.ShellAsync("date +%s")).Trim();
         await room.RunBlockAsync("backup-cron", "SCHEDULE='* * * * *'");
-        (await room.FailAsync("kvctl --cert certs/client.crt --key certs/client.key get k")).Should().Contain("permission denied");
-        (await room.RunBlockAsync("backup-user")).Should().Contain("backups/kvstore-");
+        await room.RunBlockAsync("cert-client", "NAME=shop");
+        (await room.FailAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key get k")).Should().Contain("permission denied");
+        await room.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
+        (await room.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third")).Should().Contain("backups/kvstore-");
         await room.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
         (await room.ShellAsync("kvctl --user root:second put k v")).Should().Be("OK\n");
-        (await room.RunBlockAsync("health")).Should().Contain("[+]linearizable_read ok", Exactly.Thrice());
-        (await room.RunBlockAsync("slow-disk")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ", Exactly.Thrice());
+        await room.RunBlockAsync("health");
+        (await room.RunBlockAsync("probes", "ADDRESS=10.0.0.2")).Should().Contain("[+]linearizable_read ok");
+        (await room.RunBlockAsync("slow-disk", "ADDRESS=10.0.0.2")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
 
-        await room.RunBlockAsync("log-rotation");
-        await room.RunBlockAsync("auto-compaction");
-        (await room.ShellAsync("for n in $MEMBERS; do on $n 'grep -c \"ready to serve client requests\" /var/log/kvstore/kvstore.log'; done")).Should().Be("2\n2\n2\n");
+        await ClosePeerPortAsync(room);
+        await ChangeSettingsAsync(room);
+        await CheckByHandAsync(room);
         await ExpectRestartsAsync(room);
+        await writers.StopAsync();
+        await writers.ExpectAllOnEveryMemberAsync();
 
-        await room.ShellAsync("on 1 'systemctl stop kvstore'");
-        (await room.RunBlockAsync("backup")).Should().Contain("from https://10.0.0.2:2379");
         await room.UntilAsync($"journalctl -t kvstore-backup --since @{since} | grep 'backups/kvstore-.*db from'");
     }
 
-    private static async Task StartWithOneFailureAsync(MachineRoom room)
+    private static async Task StartWithMistakesAsync(MachineRoom room, Writers writers)
     {
-        await room[2].ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity");
-        (await room.FailBlockAsync("first-start")).Should().ContainAll("member2 does not start", "address already in use");
-        await room.ShellAsync("on 2 'systemctl stop other.*'; start 2");
-        (await room[2].ShellAsync("systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data"))
+        await room.KillBlockAsync("create", count: 4);
+        await room.RunBlockAsync("create");
+
+        // Two members serve while the third machine is not ready.
+        await room.StartMemberAsync(1);
+        await room.StartMemberAsync(3);
+        await writers.StartAsync();
+        await room.SendMemberFileAsync(2);
+        (await room.FailBlockAsync("first-start", "truncate -s 2000 given.member", on: 2)).Should().Contain("given.member is damaged");
+        await room.SendMemberFileAsync(2, "member1");
+        (await room.FailBlockAsync("first-start", on: 2)).Should().ContainAll("https://10.0.0.1:2380: Cannot assign requested address", "nothing was changed");
+        await room.SendMemberFileAsync(2);
+        await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
+        (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
+        await room.ShellAsync("systemctl stop 'other.*'; cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]", on: 2);
+        await room.KillBlockAsync("first-start", on: 2, count: 2);
+        await room.StartMembersAsync(2);
+        (await room.RunBlockAsync("first-status")).Should().Contain("https://10.0.0.", Exactly.Thrice());
+        (await room.ShellAsync("systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data", on: 2))
             .Should().Be("enabled\nroot:kvstore 640\nkvstore:kvstore 700\n");
-        (await room.FailBlockAsync("first-start")).Should().Contain("machine 1 already has data");
+        (await room.RunBlockAsync("first-start", on: 2)).Should().Contain("\nunchanged: ");
     }
 
     private static async Task ClosePeerPortAsync(MachineRoom room)
     {
-        const string AskAsClient = "curl -sS --noproxy '*' --max-time 20 --cacert certs/ca.crt --cert certs/client.crt --key certs/client.key $(peer_url 1)";
+        const string AskAsClient = "curl -sS --noproxy '*' --max-time 20 --cacert cluster/ca.crt --cert cluster/client.crt --key cluster/client.key https://10.0.0.1:2380";
         await room.FailAsync(AskAsClient);
-
-        // A member whose settings do not restrict the names.
-        await room.ShellAsync("on 1 'sed -i /ALLOWED_HOSTNAME/d /etc/kvstore/kvstore.env'; start 1");
+        await room.ShellAsync("kvctl member configure --unset ETCD_PEER_CERT_ALLOWED_HOSTNAME; systemctl restart kvstore", on: 1);
         await room.ShellAsync(AskAsClient);
-        (await room.FailBlockAsync("peer-name", "PEER_NAME=other.example")).Should().Contain("member1 lacks the name other.example");
-        await room.RunBlockAsync("peer-name");
+        (await room.RunBlockAsync("check", on: 1)).Should().Contain("a client's certificate can act as a member");
+        await room.FailBlockAsync("peer-name-check", "NAME=member1 PEER_NAME=other.example", on: 1);
+        await room.RunBlockAsync("peer-name-check", "NAME=member1", on: 1);
+        await room.RunBlockAsync("peer-name", on: 1);
         await room.FailAsync(AskAsClient);
+    }
+
+    private static async Task ChangeSettingsAsync(MachineRoom room)
+    {
+        (await room.FailAsync("kvctl member configure ETCD_MAX_TXN_OPS=5oo", on: 2)).Should().Contain("nothing was changed");
+        await room.KillBlockAsync("configure", on: 2, count: 2);
+        await room.RunBlockAsync("configure", on: 2);
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 endpoint status -w json")).Should().Contain("8589934592");
+
+        // The check only warns of a directory that the unit makes read-only.
+        await room.ShellAsync("install -d -o kvstore /srv/log; kvctl member configure ETCD_LOG_OUTPUTS=/srv/log/kvstore.log 2>&1 | grep ReadWritePaths", on: 2);
+        await room.FailAsync("systemctl restart kvstore", on: 2);
+        await room.RunBlockAsync("configure-undo", on: 2);
+
+        await room.RunBlockAsync("log-rotation", on: 3);
+        await room.RunBlockAsync("auto-compaction", on: 3);
+        await room.UntilAsync("[ $(grep -c 'ready to serve client requests' /var/log/kvstore/kvstore.log) = 2 ]", on: 3);
+    }
+
+    private static async Task CheckByHandAsync(MachineRoom room)
+    {
+        await room.ShellAsync("chgrp root /etc/kvstore/certs/member1.key", on: 1);
+        (await room.FailBlockAsync("check", on: 1)).Should().MatchRegex("^error: .*member1.key.* denied");
+        await room.ShellAsync("chgrp kvstore /etc/kvstore/certs/member1.key", on: 1);
+        (await room.RunBlockAsync("check", on: 1)).Should().Be("ok: member1 would start with its data in /var/lib/kvstore/data\n");
+
+        // The check names an invalid value as it has read it, so that can be compared with what systemd reads.
+        foreach (var value in new[] { "a # b", "\"a \\\" \\n\" 'b \\' c\"d\\ e  ", "a\\\nb" })
+        {
+            var read = await room.ShellAsync($"cat > odd.env <<'END'\nETCD_MAX_TXN_OPS = {value}\nEND\nsystemd-run -q --pipe -p EnvironmentFile=/root/odd.env printenv ETCD_MAX_TXN_OPS");
+            (await room.FailAsync("kvstore check --env-file odd.env")).Should().Contain($"invalid value \"{read.TrimEnd('\n')}\" for");
+        }
     }
 
     private static async Task ExpectRestartsAsync(MachineRoom room)
     {
-        await room.ShellAsync("on 3 'systemctl kill --signal KILL kvstore'");
-        await room.UntilAsync("[ $(on 3 'systemctl show -P NRestarts kvstore') = 1 ] && ask 3 readyz");
-        await room.ShellAsync("on 3 'systemctl kill --signal HUP kvstore'");
-        await room.UntilAsync("[ $(on 3 'systemctl show -P NRestarts kvstore') = 2 ] && ask 3 readyz");
+        foreach (var (signal, restarts) in new[] { ("KILL", 1), ("HUP", 2) })
+        {
+            await room.ShellAsync($"systemctl kill --signal {signal} kvstore", on: 3);
+            await room.UntilAsync($"[ $(systemctl show -P NRestarts kvstore) = {restarts} ] && systemctl is-active kvstore", on: 3);
+        }
     }
 }

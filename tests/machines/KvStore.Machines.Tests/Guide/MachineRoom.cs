@@ -3,105 +3,200 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// An administrator's machine and the servers that it reaches over ssh. Their network has the guide's addresses and no route to anywhere else:
-/// it is a bridge inside the administrator's machine. So rooms run side by side, and blocks run without any change.
+/// An administrator's machine and servers. Their network has the guide's addresses and no route to anywhere else: it is a bridge inside the
+/// administrator's machine. So rooms run side by side, and blocks run without any change. Files travel through the shared folder /post.
 /// </summary>
 internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 {
-    /// <summary>Begins every command of the administrator. kvctl's limits of 2 and 5 s are too short for a host that runs twenty machines.</summary>
-    private const string Session = """
-        cd kvstore
+    /// <summary>The number of the administrator's machine.</summary>
+    public const int Admin = 100;
+
+    /// <summary>Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs twenty machines.</summary>
+    public const string Session = """
         export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
-        [ ! -f settings.sh ] || . ./settings.sh
+        for file in cluster/kvctl.env session.sh; do [ ! -f $file ] || . ./$file; done
 
         """;
 
-    private readonly Dictionary<int, Machine> _servers = [];
-    private Machine? _administrator;
-    private string _publicKey = "";
+    /// <summary>Exchanges two directories. kvctl's first such call is a trial.</summary>
+    public const string Exchange = "renameat2";
 
-    public Machine Administrator => _administrator ?? throw new InvalidOperationException("the room is not open");
+    /// <summary>For a block that waits for a member that is down.</summary>
+    public const string Impatient = "KVCTL_DIAL_TIMEOUT=5s KVCTL_COMMAND_TIMEOUT=5s";
 
-    /// <summary>The server at 10.0.0.number.</summary>
-    public Machine this[int number] => _servers[number];
+    private const string Renames = "?rename,?renameat";
 
-    /// <summary>Follows the guide up to a running cluster.</summary>
-    public async Task StartClusterAsync(int members = 3)
+    private readonly Dictionary<int, Machine> _machines = [];
+    private readonly TestFolder _post = new();
+
+    public Machine Administrator => this[Admin];
+
+    /// <summary>The machine at 10.0.0.number.</summary>
+    public Machine this[int number] => _machines[number];
+
+    /// <summary>A shell function that runs the program, and kills it or its child as <see cref="KillBlockAsync"/> says. Scripts inherit it.</summary>
+    public static string Killing(string program, string calls = Renames, int count = 1, string? path = null) => $$"""
+        {{program}}() {
+          /releases/strace/loader --library-path /releases/strace /releases/strace/strace -fqq -o/dev/null {{(path is null ? "" : "-P" + path)}} \
+            '-etrace={{calls}}' '-einject={{calls}}:signal=KILL:when={{count}}' /usr/bin/{{program}} "$@"
+        }
+        export -f {{program}}
+        """;
+
+    /// <summary>Follows the guide up to a running cluster of three.</summary>
+    public async Task StartClusterAsync()
     {
-        await OpenAsync(members);
-        await RunBlockAsync("first-start");
+        await OpenAsync(1, 2, 3);
+        await RunBlockAsync("create");
+        await StartMembersAsync(1, 2, 3);
     }
 
-    /// <summary>Boots the machines, and follows the guide as far as it concerns only the administrator's machine.</summary>
-    public async Task OpenAsync(int members = 3)
+    /// <summary>Boots the machines. Only the administrator's gets the package installed.</summary>
+    public async Task OpenAsync(params int[] servers)
     {
-        _administrator = await Machine.StartAsync(Podman.DefaultSuite, $"--volume={await releases.FolderAsync()}:/releases:ro");
-        await SetUpNetworkAsync(Administrator, "link add room type bridge", "address add 10.0.0.100/24 dev room", "link set room up");
-        // Shared connections and quick ciphers save processor time.
-        _publicKey = await Administrator.ShellAsync("""
-            mkdir -p kvstore .ssh
-            printf '%s\n' 'StrictHostKeyChecking accept-new' 'LogLevel error' 'ControlMaster auto' 'ControlPath /run/ssh-%h' 'ControlPersist yes' \
-              'KexAlgorithms curve25519-sha256' 'Ciphers aes128-gcm@openssh.com' > .ssh/config
-            ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
-            cat .ssh/id_ed25519.pub
-            """);
-        await AddServersAsync([.. Enumerable.Range(1, members)]);
-        await RunBlockAsync("install", "PACKAGE=/releases/old.deb");
-        await SaveBlockAsync("settings");
-        if (members != 3)
-            await ShellAsync($"set_members $(seq {members})");
-        await RunBlockAsync("certificates");
+        await BootAsync(Admin);
+        await SetUpNetworkAsync(this[Admin], "link add room type bridge", $"address add 10.0.0.{Admin}/24 dev room", "link set room up");
+        await ShellAsync("apt-get install -y ./kvstore_*.deb");
+        await AddServersAsync(servers);
     }
 
     public async Task AddServersAsync(params int[] numbers)
     {
         foreach (var number in numbers)
         {
-            var server = _servers[number] = await Machine.StartAsync();
-            await SetUpNetworkAsync(Administrator, $"link add to{server.ProcessId} type veth peer name eth0 netns {server.ProcessId}", $"link set to{server.ProcessId} master room up");
+            var server = await BootAsync(number);
+            await SetUpNetworkAsync(this[Admin], $"link add to{server.ProcessId} type veth peer name eth0 netns {server.ProcessId}", $"link set to{server.ProcessId} master room up");
             await SetUpNetworkAsync(server, $"address add 10.0.0.{number}/24 dev eth0", "link set eth0 up");
-            await server.ShellAsync($"mkdir -p .ssh; echo '{_publicKey}' > .ssh/authorized_keys");
         }
     }
 
     public async Task LoseServerAsync(int number)
     {
-        await _servers[number].DisposeAsync();
-        _servers.Remove(number);
+        await _machines[number].DisposeAsync();
+        _machines.Remove(number);
     }
 
-    /// <summary>Adds a block of the guide to settings.sh.</summary>
-    public Task SaveBlockAsync(string name) => ShellAsync($"cat >> settings.sh <<'BLOCK'\n{OperationsGuide.Block(name)}BLOCK");
+    public async Task StartMembersAsync(params int[] numbers)
+    {
+        foreach (var number in numbers)
+            await StartMemberAsync(number);
+        await UntilHealthyAsync();
+    }
 
-    /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
-    public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{OperationsGuide.Block(name)}");
+    public async Task StartMemberAsync(int number)
+    {
+        await SendMemberFileAsync(number);
+        await RunBlockAsync("first-start", on: number);
+    }
+
+    public async Task AddMemberAsync(int number)
+    {
+        await RunBlockAsync("add-member", $"NEW=member{number} ADDRESS=10.0.0.{number}");
+        await JoinAsync(number);
+    }
+
+    /// <summary>Starts a member that was added, and waits until it votes.</summary>
+    public async Task JoinAsync(int number)
+    {
+        await SendMemberFileAsync(number);
+        await RunBlockAsync("join", on: number);
+        await UntilAsync($"kvctl member list | grep ', member{number}, .*, false$'");
+    }
+
+    /// <summary>Removes a member, and clears its machine when it has exited.</summary>
+    public async Task RemoveMemberAsync(int number)
+    {
+        await RunBlockAsync("remove-member", $"OLD=member{number}");
+        await ClearAsync(number);
+    }
+
+    public async Task ClearAsync(int number)
+    {
+        await UntilAsync("! systemctl is-active kvstore", on: number);
+        await RunBlockAsync("clear-machine", on: number);
+    }
+
+    /// <summary>Steps 1 and 2 of a restore. Returns the line for the members.</summary>
+    public async Task<string> PrepareRestoreAsync(string backup, params int[] numbers)
+    {
+        var line = await RunBlockAsync("restore-bump", $"BACKUP=$(ls {backup})");
+        foreach (var number in numbers)
+        {
+            await SendAsync(backup, number, "backup.db");
+            await RunBlockAsync("restore-check", line, number);
+        }
+
+        return line;
+    }
+
+    public async Task RestoreAsync(string backup, params int[] numbers)
+    {
+        var line = await PrepareRestoreAsync(backup, numbers);
+        await Task.WhenAll(numbers.Select(number => RunBlockAsync("stop", on: number)));
+        await Task.WhenAll(numbers.Select(number => RunBlockAsync("restore", line, number)));
+        await Task.WhenAll(numbers.Select(number => RunBlockAsync("start", on: number)));
+        await UntilHealthyAsync();
+    }
+
+    /// <summary>Copies a file or a folder of the administrator to a server.</summary>
+    public async Task SendAsync(string path, int number, string name)
+    {
+        await ShellAsync($"cp -r {path} /post/to{number}");
+        await ShellAsync($"rm -rf {name}; mv /post/to{number} {name}", number);
+    }
+
+    /// <summary>Gives a server the file of a member; without a name, its own.</summary>
+    public Task SendMemberFileAsync(int number, string? name = null) => SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
+
+    /// <summary>Pastes a block of the guide into a shell without options. It must succeed. Returns its standard output.</summary>
+    public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) => ShellAsync(Pasted(name, variables), on);
 
     /// <summary>Runs a block of the guide that must fail, and returns all its output.</summary>
-    public Task<string> FailBlockAsync(string name, string variables = "") => FailAsync($"{variables}\n{OperationsGuide.Block(name)}");
+    public Task<string> FailBlockAsync(string name, string variables = "", int on = Admin) => FailAsync(Pasted(name, variables), on);
 
-    /// <summary>Runs a test's own commands as the administrator. They must succeed.</summary>
-    public async Task<string> ShellAsync(string commands)
+    /// <summary>Runs a block whose first kvctl is killed just before one of its system calls.</summary>
+    /// <param name="name">The block.</param>
+    /// <param name="variables">Its variables.</param>
+    /// <param name="on">The machine.</param>
+    /// <param name="calls">The system calls to count.</param>
+    /// <param name="count">The number of the call.</param>
+    /// <param name="path">If given, only calls with this path count.</param>
+    public async Task KillBlockAsync(string name, string variables = "", int on = Admin, string calls = Renames, int count = 1, string? path = null)
     {
-        var result = await Administrator.AttemptAsync(Session + commands);
-        return result.ExitCode == 0 ? result.Output : result.OutputOfSuccess(commands + await JournalsAsync());
+        var result = await this[on].AttemptAsync(Session + Pasted(name, $"{Killing("kvctl", calls, count, path)}\n{variables}"));
+        result.ExitCode.Should().Be(128 + ChildProcess.SignalKill, result.ToString());
     }
 
-    public async Task<string> FailAsync(string commands)
+    /// <summary>Runs a test's own commands, which must succeed.</summary>
+    public async Task<string> ShellAsync(string commands, int on = Admin)
     {
-        var result = await Administrator.AttemptAsync(Session + commands);
-        Assert.True(result.ExitCode != 0, $"this should have failed:\n{commands}\n{result}");
+        var result = await this[on].AttemptAsync(Session + commands);
+        return result.ExitCode == 0 ? result.Output : result.OutputOfSuccess($"on {on}: {commands}{await JournalsAsync()}");
+    }
+
+    public async Task<string> FailAsync(string commands, int on = Admin)
+    {
+        var result = await this[on].AttemptAsync(Session + commands);
+        result.ExitCode.Should().NotBe(0, "this must fail on {0}:\n{1}\n{2}", on, commands, result);
         return result.Output + result.Errors;
     }
 
-    /// <summary>Repeats a command of the administrator until it succeeds.</summary>
-    public Task UntilAsync(string condition) => ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.5; done");
+    /// <summary>Repeats a command until it succeeds.</summary>
+    public Task UntilAsync(string condition, int on = Admin) => ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.5; done", on);
+
+    public Task UntilHealthyAsync() => UntilAsync("kvctl endpoint health");
 
     /// <summary>The names of the members that have started and vote.</summary>
     public async Task<string> VotersAsync() =>
-        (await ShellAsync("kvctl member list | grep ', started, .*, false$' | cut -d, -f3 | sort | xargs")).Trim();
+        (await ShellAsync("until listed=$(kvctl member list); do [ $SECONDS -lt 60 ]; done; grep ', started, .*, false$' <<< $listed | cut -d, -f3 | sort | xargs")).Trim();
 
-    public async ValueTask DisposeAsync() =>
-        await Task.WhenAll(_servers.Values.Append(_administrator).OfType<Machine>().Select(machine => machine.DisposeAsync().AsTask()));
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_machines.Values.Select(machine => machine.DisposeAsync().AsTask()));
+        _post.Dispose();
+    }
+
+    private static string Pasted(string name, string variables) => $"set +eu +o pipefail\n{variables}\n{OperationsGuide.Block(name)}";
 
     private static async Task SetUpNetworkAsync(Machine machine, params string[] commands)
     {
@@ -109,6 +204,13 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
             await Host.RunAsync("nsenter", ["--net", "--target", machine.ProcessId, "ip", .. command.Split(' ')]);
     }
 
-    private async Task<string> JournalsAsync() => string.Concat(await Task.WhenAll(_servers.Select(async server =>
-        $"\n--- journal of {server.Key}\n{(await server.Value.AttemptAsync("journalctl -u kvstore -u etcd -n 8 -o cat")).Output}")));
+    private async Task<Machine> BootAsync(int number)
+    {
+        var machine = _machines[number] = await Machine.StartAsync(Podman.DefaultSuite, $"--volume={await releases.FolderAsync()}:/releases:ro", $"--volume={_post.Path}:/post");
+        await machine.ShellAsync("ln -s /releases/old.deb kvstore_old.deb");
+        return machine;
+    }
+
+    private async Task<string> JournalsAsync() => string.Concat(await Task.WhenAll(_machines.Select(async machine =>
+        $"\n--- journal of {machine.Key}\n{(await machine.Value.AttemptAsync("journalctl -u kvstore -u etcd -n 8 -o cat")).Output}")));
 }

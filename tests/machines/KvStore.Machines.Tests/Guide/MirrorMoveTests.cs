@@ -11,18 +11,21 @@ public sealed class MirrorMoveTests(Releases releases)
         await EtcdServer.AddToAsync(room);
         var writers = new Writers(room);
         await writers.StartAsync("at_etcd");
-        (await room.FailAsync("mirror at_etcd --no-such-flag; catch_up at_etcd kvctl")).Should().Contain("no mirror runs");
+        await room.FailBlockAsync("mirror-start", "MOVE_ETCD_KEY=missing.key");
+        await room.UntilAsync("[ $(systemctl show -P LoadState kvstore-mirror) = not-found ]");
         await room.RunBlockAsync("mirror-start");
         // The mirror outlasts a restart of the member that it writes to.
-        await room.ShellAsync("start 1");
+        await room.RunBlockAsync("start-again", on: 1);
         await writers.StopAsync();
 
         (await room.FailBlockAsync("mirror-switch")).Should().Contain("there are still leases");
-        await room.ShellAsync("revoke_leases at_etcd");
+        await room.ShellAsync("/usr/share/kvstore/move.sh revoke-leases etcd");
+        // The first run ends between the two mirrors.
+        (await room.FailBlockAsync("mirror-switch", "systemd-run() { kill -KILL $$; }; export -f systemd-run")).Should().Contain("both have the same");
+        (await room.FailBlockAsync("mirror-start")).Should().Contain("KvStore is not empty");
         (await room.RunBlockAsync("mirror-switch")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
         await writers.ExpectAllOnEveryMemberAsync();
         (await room.ShellAsync("kvctl get lock")).Should().BeEmpty();
-        (await room.FailBlockAsync("mirror-switch")).Should().Contain("no mirror runs in this direction");
 
         await writers.StartAsync();
         await room.ShellAsync("kvctl del old/ --prefix");
@@ -30,5 +33,6 @@ public sealed class MirrorMoveTests(Releases releases)
         await room.RunBlockAsync("mirror-back");
         await writers.ExpectAllInEtcdAsync();
         (await room.ShellAsync("at_etcd get old/ --prefix")).Should().BeEmpty();
+        (await room.FailBlockAsync("mirror-back")).Should().Contain("no mirror runs in this direction");
     }
 }

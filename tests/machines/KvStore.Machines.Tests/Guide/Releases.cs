@@ -15,7 +15,7 @@ public sealed class Releases : IDisposable
 
     public Releases() => _made = new(MakeAsync);
 
-    /// <summary>The folder with old.deb and new.deb.</summary>
+    /// <summary>The folder with old.deb, new.deb and strace.</summary>
     public Task<string> FolderAsync() => _made.Value;
 
     public void Dispose() => _folder.Dispose();
@@ -29,6 +29,10 @@ public sealed class Releases : IDisposable
             export DEB_COMPRESSION=none
             mv "$("$1/deploy/package/make-deb.sh" "$PWD/programs" {OldVersion} .)" packages/old.deb
             mv "$("$1/deploy/package/make-deb.sh" "$PWD/programs" {NewVersion} .)" packages/new.deb
+            # The machines have no strace. With its own loader and libraries, that of the host runs on any of them.
+            mkdir packages/strace
+            cp /usr/bin/strace $(ldd /usr/bin/strace | grep -oP '=> \K/\S+') packages/strace
+            cp "$(ldd /usr/bin/strace | grep -oP '^\s+\K/\S+')" packages/strace/loader
             """, "releases", Checkout.Root, _folder.Path);
         return _folder.Combine("packages");
     }

@@ -1,20 +1,27 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>Certificates and programs are replaced while clients write.</summary>
+/// <summary>Certificates and programs are replaced while clients write. The cluster's CA and first certificates are those of make-certs.sh.</summary>
 public sealed class RollingTests(Releases releases)
 {
+    private static readonly int[] Members = [1, 2, 3];
+
     [Fact]
     public async Task Upgrade_AndNewCertificates_UnderLoad_LoseNoWrite()
     {
         await using var room = new MachineRoom(releases);
-        await room.StartClusterAsync();
+        await room.OpenAsync(Members);
+        await room.ShellAsync("for what in ca 'client root' member\\ member{1\\ 10.0.0.1,2\\ 10.0.0.2,3\\ 10.0.0.3},localhost; do /usr/share/kvstore/make-certs.sh certs $what; done");
+        (await room.RunBlockAsync("to-folder")).Should().NotContainAny("ca.crt", "member1.crt");
+        await room.StartMembersAsync(Members);
         var writers = new Writers(room);
         await writers.StartAsync();
         await UpgradeAsync(room);
-        await RotateAsync(room);
+        await RenewAsync(room);
+        await ChangeAuthorityAsync(room);
 
         // The restarts also show that the members accept each other's new certificates.
-        await room.RunBlockAsync("upgrade", "PACKAGE=/releases/old.deb");
+        foreach (var number in Members)
+            await room.RunBlockAsync("go-back", "PACKAGE=/releases/old.deb", number);
         await ExpectReleaseAsync(room, Releases.OldVersion);
         (await room.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Be("Downgrade validate success, cluster version 3.7\nDowngrade enable success, cluster version 3.7\n");
         await room.ShellAsync("kvctl downgrade cancel");
@@ -24,57 +31,91 @@ public sealed class RollingTests(Releases releases)
 
     private static async Task UpgradeAsync(MachineRoom room)
     {
-        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/old.deb")).Should().Contain("the cluster already runs /releases/old.deb");
+        await room.RunBlockAsync("upgrade-prepare");
+        await room.ShellAsync("head -c 1000000 /releases/new.deb > cut.deb", on: 1);
+        await room.FailBlockAsync("upgrade", "PACKAGE=./cut.deb", on: 1);
+        await room.ShellAsync("systemctl is-active kvstore", on: 1);
 
         // A unit that was installed by hand starts the old program again. That must not count as an upgrade.
-        await room[1].ShellAsync("""
+        await room.ShellAsync("""
             cp -r /usr/lib/kvstore /opt/
             ln -s /opt/kvstore/{kvstore,kvctl} /usr/local/bin/
             sed 's|^ExecStart=.*|ExecStart=kvstore|' /usr/lib/systemd/system/kvstore.service > /etc/systemd/system/kvstore.service
             systemctl reenable kvstore
-            """);
-        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb")).Should().Contain("no path found matching pattern /opt/kvstore/kvstore");
-        await room.RunBlockAsync("to-package");
-        await ExpectReleaseAsync(room, Releases.OldVersion);
+            """, on: 1);
+        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 1)).Should().Contain("no path found matching pattern /opt/kvstore/kvstore");
+        await room.RunBlockAsync("to-package", "PACKAGE=/releases/new.deb", on: 1);
 
-        await room.RunBlockAsync("upgrade", "PACKAGE=/releases/new.deb");
+        // dpkg is killed among the renames of the new files.
+        var killing = MachineRoom.Killing("apt-get", path: "/usr/lib/kvstore/kvstore.dpkg-new");
+        (await room.FailBlockAsync("upgrade", $"{killing}\nPACKAGE=/releases/new.deb", on: 3)).Should().Contain("/usr/bin/dpkg exited unexpectedly");
+        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 3)).Should().Contain("dpkg --configure -a");
+        await room.ShellAsync("dpkg --configure -a", on: 3);
+
+        // The shell ends between the installation and the restart.
+        await room.FailBlockAsync("upgrade", "systemctl() { kill -KILL $$; }; PACKAGE=/releases/new.deb", on: 2);
+        await room.RunBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 2);
+        await room.RunBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 3);
         await ExpectReleaseAsync(room, Releases.NewVersion);
     }
 
     private static async Task ExpectReleaseAsync(MachineRoom room, string version)
     {
-        var versions = await room.ShellAsync("""
-            for n in $MEMBERS; do on $n '[ /proc/$(systemctl show -P MainPID kvstore)/exe -ef /usr/bin/kvstore ] && dpkg-query --show kvstore'; done
-            dpkg-query --show kvstore
-            dpkg-deb --show kvstore.deb
-            """);
-        versions.Should().Contain($"kvstore\t{version}\n", Exactly.Times(5));
-    }
-
-    private static async Task RotateAsync(MachineRoom room)
-    {
-        await room.ShellAsync("cp -a certs kept");
-        await room.RunBlockAsync("rotate-certificates");
-        await ExpectNewCertificatesAsync(room);
-
-        // Twice, because the first time must leave the folders ready for the next.
-        for (var time = 0; time < 2; time++)
+        foreach (var number in Members)
         {
-            await room.ShellAsync("cp -a certs/. kept");
-            await room.RunBlockAsync("rotate-authority-1");
-            await room.RunBlockAsync("rotate-authority-2");
-            await room.RunBlockAsync("rotate-authority-3");
-            await ExpectNewCertificatesAsync(room);
-            await room.FailAsync("cmp kept/ca.crt certs/ca.crt");
-            await room.FailAsync("kvctl --cert kept/client.crt --key kept/client.key --dial-timeout 2s --command-timeout 2s get k");
+            (await room.ShellAsync("[ /proc/$(systemctl show -P MainPID kvstore)/exe -ef /usr/bin/kvstore ] && dpkg-query --show kvstore", number))
+                .Should().Be($"kvstore\t{version}\n");
         }
     }
 
+    private static async Task RenewAsync(MachineRoom room)
+    {
+        await room.ShellAsync("cp -aL cluster kept; kvctl cluster create member1=10.0.0.1 --dir other");
+        await room.SendAsync("other/member1.member", 1, "given.member");
+        (await room.FailBlockAsync("install-file", on: 1)).Should().Contain("the file is of another cluster");
+        await room.KillBlockAsync("renew", count: 5);
+        await room.RunBlockAsync("renew");
+        await room.SendMemberFileAsync(1);
+        await room.KillBlockAsync("install-file", on: 1, calls: MachineRoom.Exchange, count: 2);
+        await InstallAsync(room, Members);
+        await ExpectNewCertificatesAsync(room);
+    }
+
+    private static async Task ChangeAuthorityAsync(MachineRoom room)
+    {
+        await room.ShellAsync("cp -a cluster/. kept");
+        await room.RunBlockAsync("new-ca-trust");
+        await InstallAsync(room, 1, 2);
+
+        // Member 3 is down during the change.
+        await room.RunBlockAsync("stop", on: 3);
+        await room.FailBlockAsync("upgrade-prepare", MachineRoom.Impatient);
+        (await room.FailBlockAsync("new-ca-finish")).Should().Contain("still those of the old CA");
+        await room.KillBlockAsync("new-ca-switch", count: 4);
+        await room.RunBlockAsync("new-ca-switch");
+        await InstallAsync(room, 1, 2);
+        await room.RunBlockAsync("new-ca-finish");
+        await InstallAsync(room, 1, 2);
+        await room.SendMemberFileAsync(3);
+        (await room.FailBlockAsync("install-file", on: 3)).Should().Contain("missed a step");
+        await room.ShellAsync("mv /etc/kvstore/certs missed", on: 3);
+        await room.RunBlockAsync("install-file", on: 3);
+        await room.RunBlockAsync("start-again", on: 3);
+        await ExpectNewCertificatesAsync(room);
+        await room.FailAsync("kvctl --cert kept/client.crt --key kept/client.key --dial-timeout 2s --command-timeout 2s get k");
+    }
+
+    private static Task InstallAsync(MachineRoom room, params int[] numbers) => Task.WhenAll(numbers.Select(async number =>
+    {
+        await room.SendMemberFileAsync(number);
+        await room.RunBlockAsync("install-file", on: number);
+    }));
+
     private static async Task ExpectNewCertificatesAsync(MachineRoom room) => await room.ShellAsync("""
-        for n in $MEMBERS; do
-          openssl s_client -connect $(address $n):2379 -alpn h2 -cert certs/client.crt -key certs/client.key < /dev/null > handshake
+        for n in 1 2 3; do
+          openssl s_client -connect 10.0.0.$n:2379 -alpn h2 -cert cluster/client.crt -key cluster/client.key < /dev/null > handshake
           served=$(openssl x509 -in handshake)
-          [ "$served" = "$(cat certs/member$n.crt)" ]
+          [ "$served" = "$(cat cluster/member$n.crt)" ]
           [ "$served" != "$(cat kept/member$n.crt)" ]
         done
         """);

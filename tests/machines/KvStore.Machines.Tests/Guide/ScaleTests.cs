@@ -1,28 +1,37 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>Members are added and removed.</summary>
+/// <summary>Members are added and removed while clients write.</summary>
 public sealed class ScaleTests(Releases releases)
 {
     [Fact]
     public async Task OneToThreeToFiveAndBack_AsWritten()
     {
         await using var room = new MachineRoom(releases);
-        await room.StartClusterAsync(members: 1);
-        await room.AddServersAsync(2, 3, 4, 5);
-        await room.ShellAsync("set_flags ETCD_MAX_TXN_OPS=500");
-        await room.RunBlockAsync("add-members", "NEW='2 3'");
-        (await room.FailAsync("set +e; set_flags ETCD_MAX_TXN_OPS=5oo")).Should().Contain("member1 gets its old settings back");
-        await room.ShellAsync("kvctl endpoint health; for n in $MEMBERS; do on $n '! grep 5oo /etc/kvstore/kvstore.env'; done");
-        await room.RunBlockAsync("add-members", "NEW='4 5'");
+        await room.OpenAsync(1, 2, 3, 4, 5);
+        await room.ShellAsync("kvctl cluster create member1=10.0.0.1; echo ETCD_MAX_TXN_OPS=500 > cluster/settings.env");
+        await room.StartMembersAsync(1);
+        var writers = new Writers(room);
+        await writers.StartAsync();
+        (await room.FailBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.1")).Should().Contain("member1 has the address");
+        await room.KillBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.2", count: 3);
+        await room.RunBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.2");
+        await room.SendMemberFileAsync(2);
+        await room.KillBlockAsync("join", on: 2, count: 3);
+        foreach (var number in new[] { 2, 3, 4, 5 })
+            await room.AddMemberAsync(number);
         (await room.VotersAsync()).Should().Be("member1 member2 member3 member4 member5");
-        (await room[5].ShellAsync("cat /etc/kvstore/kvstore.env")).Should().Contain("ETCD_MAX_TXN_OPS=500");
-        // Five survive the loss of two.
-        await room.ShellAsync("for n in 4 5; do on $n 'systemctl stop kvstore'; done; kvctl put greeting five; start 4 5");
+        (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 5)).Should().Contain("ETCD_MAX_TXN_OPS=500");
 
-        await room.RunBlockAsync("remove-members", "GONE='4 5'");
-        (await room.VotersAsync()).Should().Be("member1 member2 member3");
-        await room.RunBlockAsync("remove-members", "GONE='3 1'");
+        // Five survive the loss of two. These can be removed, but no third.
+        await room.RunBlockAsync("stop", on: 4);
+        await room.RunBlockAsync("stop", on: 5);
+        (await room.FailBlockAsync("remove-member", "OLD=member3")).Should().Contain("unhealthy cluster");
+        await room.KillBlockAsync("remove-member", "OLD=member4");
+        foreach (var number in new[] { 4, 5, 3, 1 })
+            await room.RemoveMemberAsync(number);
         (await room.VotersAsync()).Should().Be("member2");
-        (await room.ShellAsync("echo $KVCTL_ENDPOINTS; kvctl get greeting")).Should().Be("https://10.0.0.2:2379\ngreeting\nfive\n");
+        (await room.ShellAsync("echo $KVCTL_ENDPOINTS")).Should().Be("https://10.0.0.2:2379\n");
+        await writers.StopAsync();
+        await writers.ExpectAllOnEveryMemberAsync();
     }
 }

@@ -14,14 +14,19 @@ public sealed class SnapshotMoveTests(Releases releases)
         var writers = new Writers(room);
         await writers.StartAsync("at_etcd");
 
+        await room.FailBlockAsync("from-etcd", $"{MachineRoom.Impatient} MOVE_ETCD_CERT=cluster/root.crt MOVE_ETCD_KEY=cluster/root.key");
+        // move.sh starts kvctl through env.
+        await room.FailBlockAsync("from-etcd", MachineRoom.Killing("env"));
+        (await room.ShellAsync("ls from-etcd*")).Should().Be("from-etcd.db.part\n");
+
         // The check notices clients that were stopped too late.
         await room.RunBlockAsync("from-etcd");
         await writers.StopAsync();
-        await room.RunBlockAsync("restore", "BACKUP=from-etcd.db");
+        await room.RestoreAsync("from-etcd.db", 1, 2, 3);
         (await room.FailBlockAsync("compare")).Should().Contain("< \"Key\" : \"load/");
 
         await room.RunBlockAsync("from-etcd");
-        await room.RunBlockAsync("restore", "BACKUP=from-etcd.db");
+        await room.RestoreAsync("from-etcd.db", 1, 2, 3);
         (await room.RunBlockAsync("compare")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
         await writers.ExpectAllOnEveryMemberAsync();
         (await room.ShellAsync("kvctl auth status; kvctl --user root:secret lease timetolive --keys $(kvctl lease list | sed 1d)"))
@@ -31,7 +36,9 @@ public sealed class SnapshotMoveTests(Releases releases)
         await writers.StopAsync();
         await room.Administrator.CopyAsync(Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdutl"), "/usr/local/bin/");
         await room.RunBlockAsync("to-etcd");
-        await room.ShellAsync($"on 9 'systemctl stop etcd; rm -r etcd-data'; scp -qr etcd-data root@10.0.0.9:; {EtcdServer.Start}");
+        await room.ShellAsync("systemctl stop etcd", EtcdServer.Number);
+        await room.SendAsync("etcd-data", EtcdServer.Number, "etcd-data");
+        await room.ShellAsync(EtcdServer.Start, EtcdServer.Number);
         await room.RunBlockAsync("compare");
         await writers.ExpectAllInEtcdAsync();
     }

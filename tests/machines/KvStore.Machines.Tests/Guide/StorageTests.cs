@@ -3,14 +3,17 @@ namespace KvStore.Machines.Tests;
 /// <summary>A member has wrong data, the quota is full, and a disk is full.</summary>
 public sealed class StorageTests(Releases releases)
 {
+    private static readonly int[] Members = [1, 2, 3];
+
     [Fact]
     public async Task CorruptMember_FullQuota_FullDisk_AsWritten()
     {
         await using var room = new MachineRoom(releases);
-        await room.OpenAsync();
-        await room[2].ShellAsync("mkdir /var/lib/kvstore; mount -t tmpfs -o size=500m disk /var/lib/kvstore");
-        await room.ShellAsync("printf '%s\\n' ETCD_CORRUPT_CHECK_TIME=2s ETCD_QUOTA_BACKEND_BYTES=4000000 >> member.env; head -c 1000000 /dev/urandom > value");
-        await room.RunBlockAsync("first-start");
+        await room.OpenAsync(Members);
+        await room.ShellAsync("mkdir /var/lib/kvstore; mount -t tmpfs -o size=500m disk /var/lib/kvstore", on: 2);
+        await room.ShellAsync("mkdir cluster; printf '%s\\n' ETCD_CORRUPT_CHECK_TIME=2s ETCD_QUOTA_BACKEND_BYTES=4MB > cluster/settings.env; head -c 1000000 /dev/urandom > value");
+        await room.RunBlockAsync("create");
+        await room.StartMembersAsync(Members);
         await CorruptMemberAsync(room);
         await FullQuotaAsync(room);
         await FullDiskAsync(room);
@@ -20,27 +23,29 @@ public sealed class StorageTests(Releases releases)
     {
         // Member 3 is restored from another snapshot than the others, with another value at the same revision.
         await room.ShellAsync("""
-            kvctl put k wrong; kvctl --endpoints $(client_url 1) get k; kvctl --endpoints $(client_url 1) snapshot save 3.db
-            wipe() { for n in $MEMBERS; do on $n 'systemctl stop kvstore; rm -r /var/lib/kvstore/data'; done; }
-            wipe; start $MEMBERS
-            kvctl put k right; kvctl --endpoints $(client_url 1) get k; kvctl --endpoints $(client_url 1) snapshot save 1.db; cp 1.db 2.db
-            wipe
-            for n in $MEMBERS; do
-              send $n $n.db /tmp/data.db
-              on $n "runuser -u kvstore -- env -C / kvctl snapshot restore /tmp/data.db --name member$n --data-dir /var/lib/kvstore/data \
-                --initial-cluster $(initial_cluster) --initial-advertise-peer-urls $(peer_url $n)"
-            done
-            for n in $MEMBERS; do on $n 'systemctl start --no-block kvstore'; done
+            kvctl put k right; kvctl --endpoints https://10.0.0.1:2379 get k; kvctl --endpoints https://10.0.0.1:2379 snapshot save 1.db; cp 1.db 2.db
+            systemctl start kvstore
+            unset KVCTL_{ENDPOINTS,CACERT,CERT,KEY}
+            kvctl put k wrong; kvctl snapshot save 3.db
+            systemctl stop kvstore
             """);
-        await room.UntilAsync("kvctl alarm list | grep CORRUPT");
+        var line = await room.RunBlockAsync("restore-bump", "BACKUP=1.db");
+        await Task.WhenAll(Members.Select(number => room.RunBlockAsync("stop", on: number)));
+        foreach (var number in Members)
+        {
+            await room.SendAsync($"{number}.db", number, "backup.db");
+            await room.ShellAsync($"{line}kvctl snapshot restore backup.db --replace --env-file /etc/kvstore/kvstore.env --initial-cluster $INITIAL_CLUSTER", number);
+            await room.RunBlockAsync("start", on: number);
+        }
+
+        await room.UntilAsync("kvctl alarm list | grep 'memberID:[1-9].*CORRUPT'");
         (await room.FailAsync("kvctl put k v")).Should().Contain("etcdserver: corrupt cluster");
-        (await room.RunBlockAsync("corrupt")).Should().Contain("member3 differs");
-        (await room.FailBlockAsync("clear-machine", "OLD=1")).Should().Contain("machine 1 is still a member");
-        await room.RunBlockAsync("clear-machine", "OLD=3");
-        await room.RunBlockAsync("add-members", "NEW=3");
-        await room.RunBlockAsync("health");
-        (await room.FailBlockAsync("corrupt")).Should().Contain("no member is named by an alarm CORRUPT");
-        (await room.ShellAsync("kvctl --endpoints $(client_url 3) get k")).Should().Be("k\nright\n");
+        (await room.RunBlockAsync("corrupt-find")).Should().Be("member3 differs\n");
+        await room.RunBlockAsync("corrupt", "OLD=member3");
+        (await room.FailBlockAsync("corrupt-find")).Should().Contain("no alarm names a member");
+        await room.ClearAsync(3);
+        await room.AddMemberAsync(3);
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.3:2379 get k")).Should().Be("k\nright\n");
     }
 
     private static async Task FullQuotaAsync(MachineRoom room)
@@ -54,23 +59,29 @@ public sealed class StorageTests(Releases releases)
 
         // The other way out is a higher quota.
         await room.FailAsync(Fill);
-        await room.ShellAsync("set_flags ETCD_QUOTA_BACKEND_BYTES=1000000000 ETCD_CORRUPT_CHECK_TIME=0s");
+        foreach (var number in Members)
+            await room.RunBlockAsync("configure", "kvctl member configure ETCD_CORRUPT_CHECK_TIME=0s", number);
         await room.RunBlockAsync("space-again");
         await room.ShellAsync(Fill);
     }
 
     private static async Task FullDiskAsync(MachineRoom room)
     {
-        (await room[2].AttemptAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast")).Errors.Should().Contain("No space left on device");
+        await room.ShellAsync("kvctl --endpoints https://10.0.0.1:2379 snapshot save 1.db");
+        var line = await room.PrepareRestoreAsync("1.db", 2);
+        (await room.FailAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast", on: 2)).Should().Contain("No space left on device");
         // The member notices it when it has used up the space that it has reserved for its log.
-        await room.UntilAsync("""
-            kvctl --endpoints $(client_url 1) bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s
-            on 2 'journalctl -u kvstore | grep "the storage failed; the process is stopping"'
-            """);
-        await room.UntilAsync("kvctl --endpoints $(client_url 1) put meanwhile written");
-        (await room.FailBlockAsync("disk-full", "FULL=2")).Should().ContainAll("No space left on device", "100%");
-        await room[2].ShellAsync("rm /var/lib/kvstore/ballast");
-        await room.RunBlockAsync("disk-full", "FULL=2");
-        (await room.ShellAsync("kvctl --endpoints $(client_url 2) get meanwhile")).Should().Be("meanwhile\nwritten\n");
+        await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s; ! curl -sf --noproxy '*' 10.0.0.2:2381/livez");
+        await room.UntilAsync("journalctl -u kvstore | grep 'the storage failed; the process is stopping'", on: 2);
+        await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 put meanwhile written");
+        await room.FailBlockAsync("start-again", on: 2);
+
+        // A restore that finds no room leaves the data as it is.
+        await room.RunBlockAsync("stop", on: 2);
+        await room.FailAsync("head -c 500M /dev/zero >> /var/lib/kvstore/ballast", on: 2);
+        (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("No space left on device");
+        await room.ShellAsync("rm /var/lib/kvstore/ballast", on: 2);
+        await room.RunBlockAsync("start-again", on: 2);
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 get meanwhile")).Should().Be("meanwhile\nwritten\n");
     }
 }

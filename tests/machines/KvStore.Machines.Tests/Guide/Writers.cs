@@ -6,20 +6,23 @@ namespace KvStore.Machines.Tests;
 /// </summary>
 internal sealed class Writers(MachineRoom room)
 {
-    private const string Script = """
-        . ./settings.sh
-        export KVCTL_DIAL_TIMEOUT=10s
-        "$1" bench put --key-prefix steady/ --key-space 200 --clients 4 --conns 3 --rate 20 --duration 1h &
+    private const string Script = $$"""
+        settle() {
+        {{MachineRoom.Session}}
+        export KVCTL_COMMAND_TIMEOUT=5s
+        }
+        settle
+        KVCTL_COMMAND_TIMEOUT=40s "$1" bench put --key-prefix steady/ --key-space 200 --clients 4 --conns 3 --rate 20 --duration 1h &
         until [ -e stop-writing ]; do
           key=load/$(wc -l < acknowledged) SECONDS=0
-          until "$1" put "$key" "$key"; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.2; done
+          until settle; "$1" put "$key" "$key"; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.2; done
           echo "$key" >> acknowledged
           sleep 0.8
         done
         kill -0 $! && rm stop-writing
         """;
 
-    /// <summary>Returns when some puts are acknowledged. The client is <c>kvctl</c> or the guide's <c>at_etcd</c>.</summary>
+    /// <summary>Returns when some puts are acknowledged. The client is <c>kvctl</c> or <see cref="EtcdServer"/>'s <c>at_etcd</c>.</summary>
     public async Task StartAsync(string client = "kvctl")
     {
         await room.ShellAsync($"touch acknowledged; cat > writers.sh <<'END'\n{Script}\nEND\nsystemd-run --unit writers --collect --same-dir bash writers.sh {client}");
@@ -35,7 +38,7 @@ internal sealed class Writers(MachineRoom room)
         await room.ShellAsync("[ ! -e stop-writing ] || { journalctl -u writers | grep -v OK; false; }");
     }
 
-    public Task ExpectAllOnEveryMemberAsync() => room.ShellAsync($"for n in $MEMBERS; do {Comparison("kvctl --endpoints $(client_url $n)")}; done");
+    public Task ExpectAllOnEveryMemberAsync() => room.ShellAsync($"for url in ${{KVCTL_ENDPOINTS//,/ }}; do {Comparison("kvctl --endpoints $url")}; done");
 
     public Task ExpectAllInEtcdAsync() => room.ShellAsync(Comparison("at_etcd"));
 

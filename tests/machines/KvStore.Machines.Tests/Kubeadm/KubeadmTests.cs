@@ -39,12 +39,12 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await node.StartAsync(hub: room.Administrator.Name);
         await node.ShellAsync("mkdir -p $K/pki/etcd");
         foreach (var file in new[] { "ca.crt", "kube-apiserver.crt", "kube-apiserver.key" })
-            await Podman.CommandAsync("cp", $"{room.Administrator.Name}:/root/kvstore/certs/{file}", $"{node.Container}:/etc/kubernetes/pki/etcd/");
+            await Podman.CommandAsync("cp", $"{room.Administrator.Name}:/root/cluster/{file}", $"{node.Container}:/etc/kubernetes/pki/etcd/");
 
         await node.RunBlockAsync("external", $"ENDPOINT={node.Address}:6443");
         await node.InitAsync();
 
-        await room.ShellAsync("on 1 'systemctl stop kvstore'");
+        await room.ShellAsync("systemctl stop kvstore", on: 1);
         var version = await CreateAsync(node, "outside");
         (await room.ShellAsync("kvctl get /registry/configmaps/default/outside -w fields")).Should().Contain($"\"CreateRevision\" : {version}\n");
     }
