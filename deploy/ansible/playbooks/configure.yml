@@ -6,6 +6,7 @@
 
 - name: Check all members first
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true

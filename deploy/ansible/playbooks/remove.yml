@@ -6,6 +6,7 @@
 
 - name: Remove the member
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true

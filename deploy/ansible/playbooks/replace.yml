@@ -6,6 +6,7 @@
 
 - name: Prepare the new machine
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -30,6 +31,7 @@
 
 - name: Clear up after the old member
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true

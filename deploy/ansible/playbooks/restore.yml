@@ -7,6 +7,7 @@
 # Each task ends on all machines before the next begins. So no member stops before all have verified the file, and none starts before all have its data.
 - name: Restore the backup
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true

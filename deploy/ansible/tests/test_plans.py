@@ -50,8 +50,13 @@ class PlanTests(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.folder = folder.name
         Path(self.folder, "cluster").mkdir()
-        for name in ("cluster/ca.key", "cluster/cluster.json", "a.db"):
+        for name in ("cluster/ca.key", "a.db"):
             Path(self.folder, name).touch()
+        self.record()
+
+    def record(self, *numbers):
+        members = [{"name": f"m{number}", "clientUrls": f"https://h{number}:2379"} for number in numbers]
+        Path(self.folder, "cluster/cluster.json").write_text(json.dumps({"members": members}))
 
     def plan(self, step, *hosts, **state):
         return step(StandIn(self.folder, hosts, **state))
@@ -77,6 +82,26 @@ class PlanTests(unittest.TestCase):
         self.assertEqual(self.plan(rolling.plan_configure, host(1), host(2), kvstore_allow_downtime=True)["due"], ["m2", "m1"])
         plan = self.plan(rolling.plan_configure, host(1), host(2, unfinished=["configure"]), down=[2], kvstore_allow_downtime=True)
         self.assertEqual((plan["due"], plan["unchecked"]), (["m2", "m1"], ["m2"]))
+
+    def test_interrupted_upgrade_of_a_lone_member_needs_no_new_backup(self):
+        plan = self.plan(rolling.plan_upgrade, host(1, unfinished=["upgrade"], version=""), down=[1], kvstore_allow_downtime=True)
+        self.assertEqual(plan["due"], ["m1"])
+
+    def test_founder_without_data_starts_only_if_it_has_never_served(self):
+        waiting = host(2, has_data=False, is_ready=False, unfinished=["create"])
+        self.assertEqual(self.plan(membership.plan_create, host(1), waiting)["prepare"], ["m2"])
+        self.refuses("m2 has lost its data", membership.plan_create, host(1), host(2, has_data=False, is_ready=False))
+
+    def test_unfinished_restore_or_takeover_blocks_other_playbooks(self):
+        for procedure in ("restore", "takeover"):
+            for step in (membership.plan_create, rolling.plan_configure, rolling.plan_upgrade, rolling.plan_renew):
+                self.refuses(f"a {procedure} is unfinished", step, host(1), host(2), host(3, unfinished=[procedure]))
+
+    def test_restore_leaves_out_only_members_that_are_down(self):
+        self.record(1, 2, 3)
+        state = dict(members=[1, 2, 3], kvstore_backup="a.db")
+        self.refuses("m3 still runs", backups.plan_restore, host(1), host(2), **state)
+        self.assertTrue(self.plan(backups.plan_restore, host(1), host(2), down=[3], **state)["is_due"])
 
     def test_host_with_a_wrong_machine_is_not_removed(self):
         step = membership.plan_remove

@@ -2,6 +2,7 @@
 # The first member that fails ends the play, and so the playbook.
 - name: Add one member at a time
   hosts: "{{ hostvars[groups['kvstore'][0]].kvstore_plan.order | default('kvstore') }}"
+  strategy: linear
   serial: 1
   become: true
   gather_facts: false

@@ -10,8 +10,10 @@
         fail_msg: the inventory has no hosts in the group kvstore; give it with -i
         quiet: true
 
+# Each play names its strategy: with another default, a machine could go on before all have passed their check.
 - name: Plan
   hosts: kvstore
+  strategy: linear
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -24,6 +26,8 @@
         etcd_service: "{{ kvstore_etcd_service | default('etcd') if kvstore_step == 'plan_takeover' else omit }}"
         timeout: "{{ kvstore_timeout | default(omit) }}"
       ignore_unreachable: true
+      # With the play's value, an unreachable machine would end the playbook although it is ignored.
+      any_errors_fatal: false
       register: kvstore_survey
 
     - name: Decide

@@ -63,7 +63,7 @@ def settings_of(given: object) -> dict[str, str]:
 
 
 def secrets_of(variables: Mapping[str, str]) -> set[str]:
-    return {value for name, value in variables.items() if value and re.search("SECRET|PASSWORD|SESSION_TOKEN", name)}
+    return {value for name, value in variables.items() if value and re.search("SECRET|PASSWORD|SESSION_TOKEN|ACCESS_KEY", name)}
 
 
 def of_flags(arguments: Sequence[str]) -> dict[str, str]:

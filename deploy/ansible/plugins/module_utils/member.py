@@ -32,6 +32,7 @@ BACKUP = STATE / "backup.db"
 
 RESTORES = STATE / "restores.json"
 UNFINISHED = {
+    "create": STATE / "create",
     "configure": STATE / "before-configure.env",
     "upgrade": STATE / "before-upgrade.deb",
     "renew": STATE / "before-renew.json",
@@ -141,19 +142,28 @@ def text_with(settings: Mapping[str, str]) -> str:
 
 
 def write_settings(text: str) -> None:
-    write(SETTINGS, text, 0o640, SETTINGS.stat().st_gid)
+    status = SETTINGS.stat()
+    write(SETTINGS, text, status.st_mode & 0o640, status.st_gid)
 
 
-def check_settings(text: str, server: Path = SERVER, user: str | None = None) -> None:
-    """Fails if this program would not start with these settings. For a release without `kvstore check`, only the start shows that."""
+def check_settings(text: str, server: Path = SERVER, user: str | None = None) -> str:
+    """Returns the warnings, or fails if this program would not start. For a release without `kvstore check`, only the start shows that."""
     if "kvstore check" not in attempt(server, "--help").stdout:
-        return
+        return ""
     draft = STATE / "kvstore.env"
     write(draft, text)
     try:
-        run(server, "check", "--user", user or service().user, "--env-file", draft)
+        return run(server, "check", "--user", user or service().user, "--env-file", draft)
     finally:
         draft.unlink()
+
+
+def check_new_settings(text: str) -> None:
+    """A start only warns of an unknown variable. As for `kvctl member configure`, a new one is a typing error."""
+    warnings = check_settings(text).splitlines()
+    for new in sorted(environment.parse(text).keys() - variables().keys()):
+        if f"warning: unrecognized environment variable {new}" in warnings:
+            raise Failure(f"kvstore has no setting {new}; correct kvstore_settings, see `kvstore --help`")
 
 
 def check_program() -> None:

@@ -35,16 +35,22 @@ def install(request: Request) -> bool:
 def prepare(request: Request) -> bool:
     """Gives a machine that does not serve yet all that its start needs."""
     member.check_program()
-    changed, before = False, member.variables()
+    changed, before, is_founder = False, member.variables(), request.plan.get("founds", False)
     if not member.has_data():
         # kvctl checks the whole file, and the settings of an earlier attempt may be wrong.
         member.write_settings(member.text_with({}))
         changed = _install_member_file(request.member_file)
         # A member that joins later must also know which backups need no second restore.
         write(RESTORES, json.dumps(request.plan["restored"]))
+        if is_founder:
+            write(UNFINISHED["create"], "")
     text = member.text_with(request.settings)
     if environment.parse(text) != member.variables():
-        member.check_settings(text)
+        # A member that mends a cluster must not fail for a line that the other members run with.
+        if is_founder:
+            member.check_new_settings(text)
+        else:
+            member.check_settings(text)
         member.write_settings(text)
     if member.variables() != before:
         member.service().stop()
@@ -65,6 +71,7 @@ def start(_: Request) -> bool:
 
 def wait(request: Request) -> bool:
     member.wait_until_ready(request.timeout)
+    UNFINISHED["create"].unlink(missing_ok=True)
     return False
 
 
@@ -97,7 +104,7 @@ def check(request: Request) -> bool:
     """Tries a rolling change without making it."""
     change = request.plan["change"]
     if change == "configure":
-        member.check_settings(member.text_with(request.settings))
+        member.check_new_settings(member.text_with(request.settings))
     elif change == "renew":
         _install_member_file(request.member_file, "--dry-run")
     else:
@@ -143,7 +150,9 @@ def put_back(request: Request) -> bool:
         return False
     if kind == "renew":
         for name, content in json.loads(read_text(before)).items():
-            write(CERTIFICATES / name, content, 0o640, CERTIFICATES.stat().st_gid)
+            # The operator's own files in this directory keep their owners and modes.
+            if not (file := CERTIFICATES / name).exists() or read_text(file) != content:
+                write(file, content, 0o640, CERTIFICATES.stat().st_gid)
     elif kind == "configure":
         member.write_settings(read_text(before))
         _restart(request)

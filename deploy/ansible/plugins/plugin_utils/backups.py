@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import filecmp
 import hashlib
+import json
 import os
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-from ..module_utils.system import Failure, rename, sync
+from ..module_utils.system import Failure, read_text, rename, sync
 from .cluster import Cluster
 from .site import Site
 
@@ -73,12 +74,29 @@ def plan_restore(site: Site) -> dict[str, Any]:
     installation = site.installation(bare)
     if len({host.found.version for host in hosts if host not in bare}) > 1:
         raise Failure("the machines have different releases, which could restore different data; install the same package on all")
+    _check_outsiders(site)
     _fit_folder(site, [host.name for host in bare])
     return {
         **plan, **installation, "is_due": True, "bump": bump, "prepare": [host.name for host in bare],
         # The key counts only when every member has the data.
         "restored": [earlier for earlier in plan["restored"] if earlier != key],
         "initial_cluster": ",".join(f"{host.name}={url}" for host in hosts for url in host.peer_urls)}
+
+
+def _check_outsiders(site: Site) -> None:
+    """A member that the restore leaves out would go on serving the old data, perhaps with a majority of its own."""
+    inside = {host.client_url for host in site.hosts.values()}
+    try:
+        recorded = json.loads(read_text(site.folder / "cluster.json"))["members"] if site.has_record else []
+        outside = [(member["name"], url) for member in recorded if (url := member["clientUrls"].split(",")[0]) and url not in inside]
+    except (ValueError, LookupError, TypeError) as error:
+        raise Failure(f"{site.folder / 'cluster.json'} is damaged; take it from your copy, or delete it") from error
+    for name, url in outside:
+        try:
+            site.kvctl("endpoint", "status", endpoints=[url])
+        except Failure:
+            continue
+        raise Failure(f"{name} still runs at {url}; put it into the inventory, or stop it. For a second cluster, choose another kvstore_dir")
 
 
 def _fit_folder(site: Site, bare: list[str]) -> None:

@@ -18,12 +18,15 @@ def plan_create(site: Site) -> dict[str, Any]:
         for host in empty:
             if not founder.found.founders or (host.found.founders, host.found.name) != (founder.found.founders, host.name):
                 raise Failure(f"{founder.name} belongs to a cluster already; give it {host.name} with the playbook add, replace or restore")
+            # Two founders that have lost their disks would found an empty cluster.
+            if "create" not in host.found.unfinished:
+                raise Failure(f"{host.name} has lost its data; run the playbook replace for it, or restore if no majority is left")
     installation = site.installation(empty)
     if len(empty) < len(hosts) and empty and not site.has_record:
         raise Failure(f"{site.folder} is not the folder with which this cluster was created; correct kvstore_dir")
     if empty:
         site.change_folder("cluster", "create", site.days, "--", *(f"{host.name}={host.address}" for host in hosts))
-    return site.new_plan(**installation, prepare=[host.name for host in hosts if not host.found.is_ready])
+    return site.new_plan(**installation, founds=True, prepare=[host.name for host in hosts if not host.found.is_ready])
 
 
 def plan_add(site: Site) -> dict[str, Any]:

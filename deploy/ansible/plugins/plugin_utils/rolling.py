@@ -25,7 +25,8 @@ def plan_upgrade(site: Site) -> dict[str, Any]:
     for host in site.hosts.values():
         if not host.found.version and "upgrade" not in host.found.unfinished:
             raise Failure(f"{host.name} does not run KvStore's package; move it to the package first")
-    if plan["due"]:
+    # Without a majority there is no snapshot. The run that was interrupted has taken one.
+    if plan["due"] and not plan["unchecked"]:
         plan["note"] = backups.backup(site)["note"]
     return {**plan, "package": file, "install": plan["due"]}
 
