@@ -5,6 +5,7 @@
 #
 #   localhost/kvstore-base:SUITE     the smallest system that debootstrap makes
 #   localhost/kvstore-machine:SUITE  the same with systemd, ssh, cron, curl and openssl (Containerfile)
+#   localhost/kvstore-machine:SUITE-ansible  the same with ansible-core and sudo (ansible/Containerfile)
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
@@ -34,8 +35,14 @@ if ! podman image exists "$base"; then
   tar -C "$work/root" --exclude='./var/cache/apt/archives/*.deb' -c . | quietly podman import - "$base"
 fi
 
-recipe=$(sha256sum <Containerfile | cut -c1-16)
-if [ "$(podman image inspect --format '{{.Labels.recipe}}' "$machine" 2>/dev/null)" != "$recipe" ]; then
-  say "making $machine"
-  quietly buildah build --pull-never --isolation chroot --network host --build-arg "BASE=$base" --label "recipe=$recipe" -t "$machine" -f "$PWD/Containerfile" "$(mktemp -d -p "$work")"
-fi
+# $1 = the image, $2 = the image that it builds on, $3 = its Containerfile
+make_image() {
+  local recipe
+  recipe=$(sha256sum <"$3" | cut -c1-16)
+  [ "$(podman image inspect --format '{{.Labels.recipe}}' "$1" 2>/dev/null)" != "$recipe" ] || return 0
+  say "making $1"
+  quietly buildah build --pull-never --isolation chroot --network host --build-arg "BASE=$2" --label "recipe=$recipe" -t "$1" -f "$PWD/$3" "$(mktemp -d -p "$work")"
+}
+
+make_image "$machine" "$base" Containerfile
+make_image "$machine-ansible" "$machine" ansible/Containerfile

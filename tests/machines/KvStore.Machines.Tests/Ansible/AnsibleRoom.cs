@@ -1,0 +1,210 @@
+using KvStore.Testing;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>
+/// An administrator with Ansible, and servers that accept only that ordinary user over ssh. Their network has the manual's addresses
+/// and no route to anywhere else: it is a bridge inside the administrator's machine.
+/// </summary>
+internal sealed class AnsibleRoom : IAsyncDisposable
+{
+    /// <summary>A command that prints the number of the member's process, or 0.</summary>
+    public const string Process = "systemctl show -P MainPID kvstore";
+
+    private const string Session = """
+        cd
+        export LC_ALL=C.UTF-8 KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
+        [ ! -f cluster/kvctl.env ] || . cluster/kvctl.env
+
+        """;
+
+    /// <summary>Only to save processor time: no compression, no search for Python, no busy waiting, and one connection to each server.</summary>
+    private const string Frugality = """
+        [defaults]
+        interpreter_python = /usr/bin/python3
+        internal_poll_interval = 0.02
+        [ssh_connection]
+        ssh_args = -o ControlMaster=auto -o ControlPersist=30m
+        """;
+
+    /// <summary>Notes the key of each put that is acknowledged. It knows every address that a member may get.</summary>
+    private const string Writer = """
+        export KVCTL_ENDPOINTS=$(echo https://10.0.0.{1..4}:2379 | tr ' ' ,) KVCTL_DIAL_TIMEOUT=5s KVCTL_COMMAND_TIMEOUT=5s
+        until [ -e stop-writing ]; do
+          key=load/$EPOCHREALTIME
+          kvctl put "$key" "$key" && echo "$key" >> acknowledged
+          sleep 0.5
+        done
+        rm stop-writing
+        """;
+
+    private static readonly string Image = Release.Suites[0] + "-ansible";
+
+    private readonly SortedDictionary<int, Machine> _servers = [];
+    private Machine? _administrator;
+    private string _publicKey = "";
+
+    /// <summary>The server at 10.0.0.number.</summary>
+    public Machine this[int number] => _servers[number];
+
+    private Machine Administrator => _administrator ?? throw new InvalidOperationException("the room is not open");
+
+    /// <summary>Boots the machines, installs as the manual says, and saves its inventory.</summary>
+    public async Task OpenAsync(Releases releases, params int[] servers)
+    {
+        _administrator = await Machine.StartAsync(Image, $"--volume={await releases.FolderAsync()}:/releases:ro");
+        await SetUpNetworkAsync(Administrator, "link add room type bridge", "address add 10.0.0.100/24 dev room", "link set room up");
+        using var folder = new TestFolder();
+        await Host.RunAsync(Path.Combine(Checkout.Root, "deploy/package/make-collection.sh"), "", Releases.OldVersion, folder.Path);
+        await Administrator.CopyAsync(folder.Path, "/release");
+        await Administrator.ShellAsync("chmod -R a+rX /release; ln -s /releases/old.deb /release/kvstore_1_amd64.deb");
+        _publicKey = await ShellAsync("""
+            mkdir .ssh group_vars
+            printf '%s\n' 'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' 'LogLevel error' > .ssh/config
+            ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
+            touch acknowledged
+            cat .ssh/id_ed25519.pub
+            """);
+        await SaveAsync("ansible.cfg", Frugality);
+        await ShellAsync($"RELEASE=/release\n{AnsibleManual.Block("install")}");
+        await SaveAsync("inventory.yml", AnsibleManual.Block("inventory"));
+        foreach (var number in servers)
+            await AddServerAsync(number);
+    }
+
+    public async Task AddServerAsync(int number)
+    {
+        var server = _servers[number] = await Machine.StartAsync(Image);
+        var link = "to" + server.ProcessId;
+        await SetUpNetworkAsync(
+            Administrator, $"link add {link} type veth peer name eth0 netns {server.ProcessId}", $"link set {link} master room up");
+        await SetUpNetworkAsync(server, $"address add 10.0.0.{number}/24 dev eth0", "link set eth0 up");
+        await server.ShellAsync($"mkdir ~admin/.ssh; echo '{_publicKey}' > ~admin/.ssh/authorized_keys");
+    }
+
+    public async Task LoseServerAsync(int number)
+    {
+        // A shared connection to a machine that has vanished would hang for minutes.
+        await ShellAsync("for socket in .ansible/cp/*; do ssh -O exit -S $socket any || true; done");
+        await _servers[number].DisposeAsync();
+        _servers.Remove(number);
+    }
+
+    public Task SetHostsAsync(params int[] numbers) => ShellAsync($$"""
+        sed -i '/ansible_host/d' inventory.yml
+        for n in {{string.Join(' ', numbers)}}; do echo "    member$n: {ansible_host: 10.0.0.$n}"; done >> inventory.yml
+        """);
+
+    /// <summary>Sets variables of the group, in place of those of the last call.</summary>
+    public Task SetAsync(string yaml = "{}") => SaveAsync("group_vars/kvstore.yml", yaml);
+
+    public Task SaveAsync(string file, string text) => ShellAsync($"cat > {file} <<'END'\n{text}\nEND");
+
+    /// <summary>Runs a playbook to its end, and returns its output. <paramref name="variables"/> are those of the shell.</summary>
+    public Task<string> PlayAsync(string name, string variables = "") => ShellAsync(Command(name, variables));
+
+    /// <summary>Runs a playbook that must change nothing, and restart no member.</summary>
+    public async Task<string> RepeatAsync(string name, string variables = "")
+    {
+        const string State = $"{Process}; find /etc -path '/etc/kvstore/*' -type f -exec sha256sum {{}} + | sort";
+        var before = await OnEachAsync(State);
+        var output = await PlayAsync(name, variables);
+        output.Should().Contain("changed=0").And.NotMatchRegex("changed=[1-9]");
+        (await OnEachAsync(State)).Should().Equal(before);
+        return output;
+    }
+
+    /// <summary>Runs a playbook that must fail for this reason, and returns its output.</summary>
+    public async Task<string> FailAsync(string name, string reason, string variables = "", string flags = "")
+    {
+        var result = await AttemptAsync($"{Command(name, variables)} {flags}");
+        if (result.ExitCode == 0 || !result.Output.Contains(reason, StringComparison.Ordinal))
+            Assert.Fail($"{name} should fail with '{reason}', but its exit code is {result.ExitCode}:\n{result.Output}");
+        return result.Output;
+    }
+
+    /// <summary>Runs a playbook that must fail for this reason before it has stopped or started a member.</summary>
+    public async Task RefuseAsync(string name, string reason, string variables = "", string flags = "")
+    {
+        var processes = await OnEachAsync(Process);
+        await FailAsync(name, reason, variables, flags);
+        (await OnEachAsync(Process)).Should().Equal(processes);
+    }
+
+    /// <summary>Kills a playbook, which works on one host at a time, at the first such result of the task.</summary>
+    public async Task InterruptAsync(string name, string task, string variables = "", string result = "changed")
+    {
+        await SaveAsync("play.sh", Command(name, variables));
+        await ShellAsync($$"""
+            rm -f output; mkfifo output
+            ANSIBLE_FORKS=1 PYTHONUNBUFFERED=1 setsid bash play.sh > output < /dev/null &
+            exec < output
+            until [[ "${line:-}" = 'TASK [{{task}}]'* ]]; do read -r line; echo "$line"; done
+            until [[ "$line" = {{result}}:* ]]; do read -r line; echo "$line"; [[ "$line" != TASK* ]]; done
+            kill -KILL -- -$!
+            """);
+    }
+
+    public async Task StartWriterAsync()
+    {
+        await SaveAsync("writer.sh", Session + Writer);
+        await ShellAsync("sudo systemd-run --uid admin --collect bash ~/writer.sh");
+    }
+
+    public async Task StopWriterAsync()
+    {
+        await ShellAsync("touch stop-writing");
+        await UntilAsync("[ ! -e stop-writing ]");
+    }
+
+    /// <summary>These servers, and no others, must be voters, take writes, and have every acknowledged one.</summary>
+    public async Task ExpectMembersAsync(params int[] numbers)
+    {
+        await UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 1))} ]");
+        var listed = await ShellAsync("kvctl member list | cut -d, -f2,3,6 | sort");
+        listed.Should().Be(string.Concat(numbers.Select(number => $" started, member{number}, false\n")));
+        var lost = await ShellAsync($$"""
+            touch undone
+            sort acknowledged | comm -23 - undone > expected
+            for n in {{string.Join(' ', numbers)}}; do
+              KVCTL_ENDPOINTS=https://10.0.0.$n:2379 kvctl get load/ --prefix --print-value-only | sort | comm -13 - expected
+            done
+            """);
+        lost.Should().BeEmpty();
+    }
+
+    public Task EnableAuthenticationAsync() =>
+        ShellAsync("kvctl user add root:password-of-root; kvctl user grant-role root root; kvctl auth enable");
+
+    public Task MoveLeaderAsync(int number) => ShellAsync($"kvctl move-leader $(kvctl member list | grep member{number} | cut -d, -f1)");
+
+    /// <summary>A member with the setting PLANTED passes every check, and then does not start.</summary>
+    public Task PlantFailingStartAsync() => OnEachAsync("""
+        mkdir -p /etc/systemd/system/kvstore.service.d
+        printf '[Service]\nExecStartPre=/usr/bin/test -z "${PLANTED}"\n' > /etc/systemd/system/kvstore.service.d/planted.conf
+        systemctl daemon-reload
+        """);
+
+    /// <summary>The output of a command on each server, in the order of their numbers.</summary>
+    public Task<string[]> OnEachAsync(string command) =>
+        Task.WhenAll(_servers.Values.Select(async server => (await server.ShellAsync(command)).Trim()));
+
+    /// <summary>Runs commands as the administrator. They must succeed.</summary>
+    public async Task<string> ShellAsync(string commands) => (await AttemptAsync(commands)).OutputOfSuccess(commands);
+
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(_servers.Values.Append(_administrator).OfType<Machine>().Select(machine => machine.DisposeAsync().AsTask()));
+
+    private static string Command(string playbook, string variables) => $"exec 2>&1; set -a; {variables}\n{AnsibleManual.Block(playbook)}";
+
+    private Task<string> UntilAsync(string condition) => ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.2; done");
+
+    private Task<ProcessResult> AttemptAsync(string commands) =>
+        Podman.AttemptAsync("exec", Administrator.Name, "runuser", "-u", "admin", "--", "bash", "-euo", "pipefail", "-c", Session + commands);
+
+    private static async Task SetUpNetworkAsync(Machine machine, params string[] commands)
+    {
+        foreach (var command in commands)
+            await Host.RunAsync("nsenter", ["--net", "--target", machine.ProcessId, "ip", .. command.Split(' ')]);
+    }
+}
