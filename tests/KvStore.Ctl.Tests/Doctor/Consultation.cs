@@ -1,4 +1,5 @@
 using System.Text.Json;
+using KvStore.Client;
 using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
@@ -23,6 +24,9 @@ internal sealed record Consultation(int ExitCode, string Output)
 
     public string TextOf(string name) =>
         string.Join(' ', Findings.Where(finding => finding.GetProperty("name").GetString() == name).Select(static finding => finding.GetProperty("text").GetString()));
+
+    public static KvClient ClientOf(ServerProcess member) =>
+        new(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1), ConnectTimeout = TimeSpan.FromMinutes(1) });
 
     /// <summary>Later words override the defaults.</summary>
     public static async Task<Consultation> AtAsync(string endpoints, string ignored, params string[] words)

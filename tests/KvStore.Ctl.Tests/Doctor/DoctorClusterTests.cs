@@ -1,3 +1,4 @@
+using System.Text;
 using KvStore.Testing;
 using static KvStore.Ctl.Tests.Consultation;
 
@@ -93,11 +94,68 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync(["MemberNotStarted", "EvenVoters"], both, $"{Open},{Slow}");
     }
 
+    /// <summary>With the longest election timeout, the members keep their leader while their links are frozen.</summary>
+    [Fact]
+    public async Task FrozenLinks_LeaveALearnerBehind_AndAVoterWithoutReads()
+    {
+        const string Ignored = $"{Open},{Slow}";
+        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => ["--election-timeout=50000"]);
+        await using FaultyLink first = new(plain[0].PeerPort), second = new(plain[1].PeerPort);
+        void Set(LinkFault fault) => Array.ForEach([first, second], link => link.Set(fault));
+        var (endpoint, initial) = (plain[0].Endpoint, $"--initial-cluster=m1=http://{first.Endpoint}");
+        await StartAsync(plain[0].With(initial, $"--initial-advertise-peer-urls=http://{first.Endpoint}"));
+        using var client = ClientOf(plain[0]);
+        await SucceedAsync(endpoint, "member", "add", "m2", "--learner", $"--peer-urls=http://{second.Endpoint}");
+        await StartAsync(plain[1].With(
+            $"{initial},m2=http://{second.Endpoint}", $"--initial-advertise-peer-urls=http://{second.Endpoint}", "--initial-cluster-state=existing"));
+        await UntilAsync([], endpoint, Ignored);
+
+        Set(LinkFault.Freezes);
+        await Task.WhenAll(Enumerable.Range(0, 1100).Select(n => client.Kv.PutAsync($"key{n}", "")));
+        var behind = await UntilAsync(["MemberBehind"], endpoint, Ignored, "--command-timeout=2s");
+        behind.TextOf("MemberBehind").Should().MatchRegex(@"^m2: 1,10\d committed entries are not applied yet\.$");
+        Set(LinkFault.None);
+        await UntilAsync([], endpoint, Ignored);
+
+        var learner = (await client.Cluster.ListAsync(new())).Members.Single(static member => member.IsLearner);
+        // The leader refuses until the learner is nearer than the finding's limit.
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
+        while (await new CtlRun().RunAtAsync(endpoint, "member", "promote", $"{learner.ID:x}") != 0)
+            await poll.WaitForNextTickAsync(patience.Token);
+        await UntilAsync(["EvenVoters"], $"{plain[1].Endpoint},{endpoint}", Ignored);
+        Set(LinkFault.Freezes);
+        var sick = await UntilAsync(["MemberSick", "EvenVoters"], endpoint, Ignored, "--command-timeout=2s");
+        sick.TextOf("MemberSick").Should().MatchRegex(@"^m1.*: a linearizable read failed \(.+\)\.$");
+    }
+
+    /// <summary>The second member runs a copy of the program in which the last digit of the release is changed.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Upgrade_ThatIsHalfDone_IsFound(bool isEtcd)
+    {
+        var program = isEtcd ? Checkout.Etcd : Checkout.Server;
+        var release = isEtcd ? (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n')[0].Split(' ')[^1] : ReleaseTests.Release;
+        var other = release[..^1] + (release[^1] == '1' ? '2' : '1');
+        var members = ServerProcess.Cluster(program, _folder.Path, 2, "http", static _ => []);
+        await StartAsync(members[0], new(await CopyAsync(program, release, other), "m2", members[1].ClientPort, members[1].PeerPort, members[1].Arguments));
+
+        var name = isEtcd ? "etcd" : "KvStore";
+        (await UntilAsync(["EvenVoters", "MixedReleases"], members[0].Endpoint, $"{Open},{Slow}")).TextOf("MixedReleases")
+            .Should().Be($"The members run different releases: {name} {release} on m1; {name} {other} on m2.");
+    }
+
     /// <summary>The same peer URL and token give the same member ID in both clusters.</summary>
     [Fact]
-    public async Task Member_ThatWasFoundedAlone_IsForeign()
+    public async Task Founder_ThatHasNotStarted_AndIsLaterFoundedAlone_IsFound()
     {
-        var members = await StartAsync(ServerProcess.Cluster(Checkout.Etcd, _folder.Path, 3, "http", static _ => []));
+        var members = ServerProcess.Cluster(Checkout.Etcd, _folder.Path, 3, "http", static _ => []);
+        await StartAsync(members[..2]);
+        var early = await UntilAsync(["QuorumAtRisk", "MemberNotStarted"], members[0].Endpoint, $"{Open},{Slow}");
+        early.TextOf("MemberNotStarted").Should().Be($"m3: has the peer URLs http://127.0.0.1:{members[2].PeerPort}, but has never joined the others.");
+
+        await StartAsync(members[2]);
         await members[2].KillAsync();
         await StartAsync(members[2].With($"--data-dir={_folder.Combine("alone")}", $"--initial-cluster=m3=http://127.0.0.1:{members[2].PeerPort}"));
 
@@ -110,6 +168,20 @@ public sealed class DoctorClusterTests : IDisposable
         var run = new CtlRun();
         (await run.RunAtAsync(endpoint, words)).Should().Be(0, run.Output + run.Errors);
         return run.Output;
+    }
+
+    private async Task<string> CopyAsync(string program, string release, string other)
+    {
+        var copy = _folder.Combine("copy/" + Path.GetFileName(program));
+        (await ChildProcess.RunAsync("cp", ["-rL", Path.GetDirectoryName(program)!, _folder.Combine("copy")])).Errors.Should().BeEmpty();
+        var file = File.Exists(copy + ".dll") ? copy + ".dll" : copy;
+        var bytes = await File.ReadAllBytesAsync(file);
+        while (bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(release)) is >= 0 and var at)
+            Encoding.UTF8.GetBytes(other).CopyTo(bytes, at);
+        // A process that another test is just starting would inherit an open file, and the program could not run then.
+        await File.WriteAllBytesAsync(_folder.Combine("changed"), bytes);
+        (await ChildProcess.RunAsync("cp", [_folder.Combine("changed"), file])).Errors.Should().BeEmpty();
+        return copy;
     }
 
     private async Task<ServerProcess[]> StartSecureAsync(string program, int days, params string[] flags)

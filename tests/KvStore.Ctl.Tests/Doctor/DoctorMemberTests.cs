@@ -108,6 +108,10 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
 
         disk.HangLog();
         var held = client.Kv.PutAsync("key", "value");
+        // The member may notice that nothing is committed a moment before it notices the cause.
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        while (!(await client.Maintenance.StatusAsync()).Errors.Any(static error => error.Contains("log has not synced", StringComparison.Ordinal)))
+            await poll.WaitForNextTickAsync(patience.Token);
         var stalled = await UntilAsync(["MemberStalled"], member.Endpoint, Usual + ",ArchiveBehind", "--command-timeout=2s");
         stalled.TextOf("MemberStalled").Should().Contain("the write-ahead log has not synced");
         disk.Release();
@@ -127,9 +131,6 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         var nobody = await AtAsync($"127.0.0.1:{ports[1]}", Usual);
         (nobody.ExitCode, nobody.TextOf("Unreachable")).Should().Be((2, $"127.0.0.1:{ports[1]}: no answer (connection refused)."));
     }
-
-    private static KvClient ClientOf(ServerProcess member) =>
-        new(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1), ConnectTimeout = TimeSpan.FromMinutes(1) });
 
     private static async Task<ServerProcess> StartAsync(ServerProcess member)
     {

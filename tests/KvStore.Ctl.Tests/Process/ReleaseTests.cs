@@ -6,7 +6,7 @@ namespace KvStore.Ctl.Tests;
 /// <summary>An operator sees which release runs, and scripts for etcd see what they know.</summary>
 public sealed class ReleaseTests(OneMember member)
 {
-    private static readonly string Release = typeof(CommandTree).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
+    internal static readonly string Release = typeof(CommandTree).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
 
     [Fact]
     public async Task Member_NamesItsRelease_InLogVersionAndMetrics()

@@ -36,9 +36,9 @@ internal static partial class HealthChecks
         let name = alarm.Member == 0 ? null : cluster.NameOf(alarm.Member)
         select alarm.Kind == "CORRUPT"
             ? new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
-                "Find the member that differs with `kvctl endpoint hashkv --cluster`, and remove it. Then run `kvctl alarm disarm`.")
+                "Find the member that differs with `kvctl endpoint hashkv --cluster`, and remove it (`kvctl cluster remove NAME`). Then run `kvctl alarm disarm`.")
             : new Symptom(Ailment.AlarmRaised, Severity.Critical, name, $"the alarm {alarm.Kind} is raised, so the cluster refuses writes.",
-                "Delete keys and run `kvctl compaction` (on etcd also `kvctl defrag`), or raise the quota. Then run `kvctl alarm disarm`.");
+                $"{SpaceChecks.MakeRoom} Then run `kvctl alarm disarm`.");
 
     /// <summary>From the status, because the call that lists alarms needs a quorum.</summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
@@ -89,7 +89,7 @@ internal static partial class HealthChecks
         if (keys > MemoryRatioMax)
         {
             yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % the cluster refuses writes.",
-                "Delete keys and run `kvctl compaction`, or give the member more memory.");
+                "Delete keys and run `kvctl compaction REVISION`, or give the member more memory.");
         }
 
         if (Value("kvstore_memory_clients_ratio") is > MemoryRatioMax and { } clients)
@@ -102,7 +102,7 @@ internal static partial class HealthChecks
         if (descriptors > DescriptorsRatioMax)
         {
             yield return new(Ailment.FileDescriptorsLow, Severity.Warning, name, $"{Percent(descriptors)} of the file descriptors or client connections are in use.",
-                "Look for clients that leak connections, or raise the limit of open files.");
+                "Look for clients that leak connections, or raise the limit of open files (LimitNOFILE in systemd).");
         }
 
         if (Value("kvstore_audit_behind") > 0)
@@ -125,7 +125,7 @@ internal static partial class HealthChecks
         {
             // A member counts gaps until its next start, and does not say when they happened.
             yield return new(Ailment.ArchiveHasGap, reading.UptimeSeconds(cluster.Now) < GapIsNews.TotalSeconds ? Severity.Warning : Severity.Notice,
-                cluster.NameOf(reading), "the archive has got a gap since the member's start.", "`kvctl archive list` shows which moments cannot be restored.");
+                cluster.NameOf(reading), "the archive has got a gap since the member's start.", "`kvctl archive list URL` shows which moments cannot be restored.");
         }
     }
 

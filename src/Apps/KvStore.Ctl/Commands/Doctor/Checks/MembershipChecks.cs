@@ -5,6 +5,9 @@ internal static class MembershipChecks
 {
     private const string CheckAccess = "Check that the member runs, and check --endpoints, --cacert, --cert, --key and --user.";
 
+    /// <summary>The second command is for clusters that have no folder of `cluster create`.</summary>
+    private const string Replace = "replace the member: `kvctl cluster add NEW=HOST --replace OLD`, or `kvctl member replace OLD PEER_URL`.";
+
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
     [
         .. cluster.Strays.Select(stray => OfStray(cluster, stray)),
@@ -33,23 +36,31 @@ internal static class MembershipChecks
         if (member.Name.Length == 0)
         {
             return new(Ailment.MemberNotStarted, Severity.Warning, name, $"added with the peer URLs {string.Join(',', member.PeerURLs)}, but never started.",
-                $"Start it, or take it out with `kvctl member remove {member.ID:x}`.");
+                $"Start it (after `kvctl member install NAME.member`, if `kvctl cluster add` added it), or take it out with `kvctl member remove {member.ID:x}`.");
+        }
+
+        // A founding member has its name from the beginning, but publishes its client URLs only when it runs.
+        if (member.ClientURLs.Count == 0 && IsDown(cluster, absent))
+        {
+            return new(Ailment.MemberNotStarted, Severity.Warning, name, $"has the peer URLs {string.Join(',', member.PeerURLs)}, but has never joined the others.",
+                "Start it. If it runs or fails, read the last lines of its log; after a restore, check that it was restored, too.");
         }
 
         if (absent.IsForeign && IsDown(cluster, absent))
         {
             return new(Ailment.ForeignMember, Severity.Critical, name, $"a server of another cluster answers at {absent.Reading!.Name.Text}.",
-                "Stop that server, because clients see other data there. Then use `kvctl member replace`.");
+                $"Stop that server, because clients see other data there. Then {Replace}");
         }
 
         var text = absent.Reading switch
         {
+            null when member.ClientURLs.Count == 0 => "has not published its client URLs yet",
             null => $"no usable address among its client URLs ({string.Join(',', member.ClientURLs)})",
             { Id: not null } other => $"another server answers at {other.Name.Text}",
             var failed => $"no answer at {failed.Name.Text} ({failed.Error})",
         };
         return IsDown(cluster, absent)
-            ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", "Read the last lines of its log, and start it. If its data is lost, use `kvctl member replace`.")
+            ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", $"Read the last lines of its log, and start it. If its data is lost, {Replace}")
             : new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
                 "Check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints.");
     }
@@ -79,7 +90,8 @@ internal static class MembershipChecks
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters.Count} voting members survive no more failures than {voters.Count - 1}, and more of them can fail.",
-                "Add one with `kvctl member add`, or remove one with `kvctl member remove`.");
+                "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
+                + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.");
         }
     }
 

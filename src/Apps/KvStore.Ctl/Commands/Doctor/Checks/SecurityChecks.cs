@@ -26,7 +26,8 @@ internal static class SecurityChecks
                orderby left
                select new Symptom(Ailment.CertificateExpires, left > 0 ? Severity.Warning : Severity.Critical, certificate.Member,
                    certificate.What + (left > 0 ? $" expires in {Time(left)}." : $" expired {Time(-left)} ago."),
-                   "Renew the certificate. Members read the new files without a restart.");
+                   "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA. Give clients their new files, and run "
+                   + "`kvctl member install NAME.member` on each member; it needs no restart.");
     }
 
     /// <summary>KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.</summary>
@@ -49,7 +50,7 @@ internal static class SecurityChecks
             var isLocal = clients.Concat(peers).All(IsLocal);
             yield return new(Ailment.NoTls, isLocal ? Severity.Notice : Severity.Warning, cluster.NameOf(examined.Member.ID),
                 $"{ports} connect without TLS" + (isLocal ? ", at loopback addresses." : ", so others on the network can read and change the data."),
-                "Give the members certificates and https URLs.");
+                "Give the members certificates and https URLs. For a new cluster, `kvctl cluster create NAME=HOST` makes both.");
         }
     }
 

@@ -5,6 +5,10 @@ namespace KvStore.Ctl;
 /// <summary>How full the quota is, when it will be full, and whether old versions are removed.</summary>
 internal static class SpaceChecks
 {
+    public const string MakeRoom = $"Delete keys and run `kvctl compaction REVISION` (on etcd also `kvctl defrag`), or {RaiseQuota}";
+
+    private const string RaiseQuota = "raise --quota-backend-bytes on each member (`kvctl member configure ETCD_QUOTA_BACKEND_BYTES=SIZE`, and a restart).";
+
     /// <summary>As in the alert SpaceLow.</summary>
     private const double FillMax = 0.85;
 
@@ -43,12 +47,12 @@ internal static class SpaceChecks
             var unused = reading.SizeBytes - reading.UsedBytes ?? 0;
             return new(Ailment.SpaceLow, Severity.Critical, cluster.NameOf(reading), text, unused > reading.SizeBytes / 4
                 ? $"Run `kvctl defrag` on one member at a time: that frees {Bytes(unused)}."
-                : "Delete keys and run `kvctl compaction` (on etcd also `kvctl defrag`), or raise --quota-backend-bytes.");
+                : MakeRoom);
         }
 
         return left < Horizon.TotalSeconds
             ? new(Ailment.SpaceRunsOut, Severity.Warning, cluster.NameOf(reading), text,
-                "Find the writer with `kvctl top`, run `kvctl compaction`, or raise --quota-backend-bytes.")
+                $"Find the writer with `kvctl top`, run `kvctl compaction REVISION`, or {RaiseQuota}")
             : null;
     }
 
@@ -75,6 +79,7 @@ internal static class SpaceChecks
             return null;
         return new(Ailment.NoCompaction, isOverdue || isCostly ? Severity.Warning : Severity.Notice, Member: null,
             $"{Count(kept)} revisions are kept for {Count(keys)} keys; " + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "the history was never compacted."),
-            "Start the members with --auto-compaction-retention=1h, unless they have it. `kvctl compaction` compacts once.");
+            "Give each member --auto-compaction-retention, unless it has it (`kvctl member configure ETCD_AUTO_COMPACTION_RETENTION=1h`, and a restart). "
+            + "`kvctl compaction REVISION` compacts once.");
     }
 }

@@ -11,7 +11,7 @@ internal static class SpeedChecks
     // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never reaches it.
     private static readonly Limit[] LogSyncs = [new(0.512, Share: 0.01, CountMin: 3), new(0.016, Share: 0.5, CountMin: 10)];
     private static readonly Limit[] StoreWrites = [new(0.256, Share: 0.01, CountMin: 3)];
-    private static readonly Limit[] Links = [new(0.2048, Share: 0.01, CountMin: 3), new(0.1024, Share: 0.5, CountMin: 2)];
+    private static readonly Limit[] Links = [new(0.2048, Share: 0.01, CountMin: 3), new(0.1024, Share: 0.5, CountMin: 3)];
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => cluster.Readings.SelectMany(reading => Of(cluster, reading));
 
@@ -19,7 +19,7 @@ internal static class SpeedChecks
     {
         var name = cluster.NameOf(reading);
         if (Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log") is { } syncs)
-            yield return new(Ailment.LogSyncSlow, Severity.Warning, name, syncs, MoveData + " Meanwhile, `kvctl move-leader` can make another member the leader.");
+            yield return new(Ailment.LogSyncSlow, Severity.Warning, name, syncs, MoveData + " Meanwhile, `kvctl move-leader ID` can make another member the leader.");
         if (Slowness(reading, "etcd_disk_backend_commit_duration_seconds", peer: null, StoreWrites, "writes to the store") is { } writes)
             yield return new(Ailment.StoreWriteSlow, Severity.Warning, name, writes, MoveData);
         foreach (var peer in cluster.Members.Select(static member => member.Member.ID))

@@ -1,0 +1,123 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Platform.Linux;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Ctl.Tests.Consultation;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>Real members with few descriptors, or with the smallest budget, so that a few megabytes fill their buffers and queues.</summary>
+public sealed class DoctorResourceTests : IDisposable
+{
+    private const string Usual = $"{Open},{Slow}", SmallBudget = "--memory-bytes=64MiB";
+
+    private readonly TestFolder _folder = new();
+    private readonly List<IDisposable> _owned = [];
+    private readonly CancellationTokenSource _patience = new(TimeSpan.FromMinutes(5));
+    private readonly PeriodicTimer _poll = new(TimeSpan.FromMilliseconds(50));
+
+    public void Dispose()
+    {
+        _owned.ForEach(static owned => owned.Dispose());
+        _patience.Dispose();
+        _poll.Dispose();
+        _folder.Dispose();
+    }
+
+    /// <summary>1,024 descriptors leave room for 390 connections.</summary>
+    [Fact]
+    public async Task Connections_UseUpDescriptors()
+    {
+        var (member, _) = await StartAsync(
+            ServerProcess.OneMember("/bin/sh", _folder.Combine("data")).Behind("-c", "ulimit -n 1024; exec \"$0\" \"$@\"", Checkout.Server));
+        var wires = new List<Http2Wire>();
+        while (wires.Count < 320)
+        {
+            wires.Add(await Http2Wire.ConnectAsync(member.ClientPort));
+            _owned.Add(wires[^1]);
+            await wires[^1].SendAsync(Http2Wire.Hello);
+        }
+
+        (await UntilAsync(["FileDescriptorsLow"], member.Endpoint, Usual)).TextOf("FileDescriptorsLow").Should().MatchRegex(@"^single: 8\d % of the file descriptors");
+        wires.ForEach(static wire => wire.Dispose());
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
+    /// <summary>The store takes writes in memory. It makes them wait only when its buffers are full, and their file hangs.</summary>
+    [Fact]
+    public async Task StoreThatHangsNowAndThen_IsSlow()
+    {
+        using var disk = await HangingDisk.CreateAsync();
+        var (member, client) = await StartAsync(NewMember().In(disk.Environment));
+        for (var round = 0; round < 3 || (await AtAsync(member.Endpoint, Open)).TextOf("StoreWriteSlow").Length == 0; round++)
+        {
+            disk.Hang(DiskCall.Sync, ".sst", ".blob");
+            var put = Task.CompletedTask;
+            while (!await IsStalledAsync(client) && await _poll.WaitForNextTickAsync(_patience.Token))
+                put = put.IsCompleted ? PutAsync(client, bytes: 1_000_000) : put;
+            disk.Release();
+            await put;
+            await UntilStatusAsync(client, static status => status.Errors.Count == 0);
+        }
+
+        var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, Open + ",LogSyncSlow");
+        slow.TextOf("StoreWriteSlow").Should().MatchRegex(@"^single: \d+ of \d+ writes to the store since the member's start took longer than 256 ms\.$");
+    }
+
+    /// <summary>While the archive's folder is a file, more changes come than the queue holds.</summary>
+    [Fact]
+    public async Task AuditLogThatHangs_AndALongOutageOfTheArchive_AreFound()
+    {
+        using var disk = await HangingDisk.CreateAsync();
+        var archive = _folder.Combine("archive");
+        var (member, client) = await StartAsync(
+            NewMember().With("--archive-url=file://" + archive, "--audit-log=" + _folder.Combine("audit.log")).In(disk.Environment));
+        await UntilStatusAsync(client, static status => status.Archive is { IsWriter: true, Revision: > 0, Problem: "" });
+        await UntilAsync([], member.Endpoint, Usual);
+
+        disk.Hang(DiskCall.Write, "audit.log");
+        await File.WriteAllTextAsync(archive + ".lost", "");
+        FileNames.Exchange(archive, archive + ".lost");
+        for (var n = 0; n < 6; n++)
+            await PutAsync(client, bytes: 1_000_000);
+        FileNames.Exchange(archive, archive + ".lost");
+
+        var found = await UntilAsync(["AuditTrailBehind", "ArchiveHasGap"], member.Endpoint, Usual);
+        found.TextOf("ArchiveHasGap").Should().Be("single: the archive has got a gap since the member's start.");
+        disk.Release();
+        (await UntilAsync(["ArchiveHasGap"], member.Endpoint, Usual)).ExitCode.Should().Be(1);
+    }
+
+    private static async Task<bool> IsStalledAsync(KvClient client) =>
+        (await client.Maintenance.StatusAsync()).Errors.Any(static error => error.Contains("applying to the store has not advanced", StringComparison.Ordinal));
+
+    private static async Task PutAsync(KvClient client, int bytes)
+    {
+        try
+        {
+            await client.Kv.PutAsync("key", new string('v', bytes));
+        }
+        catch (GrpcException late) when (late.Code == StatusCode.Unavailable)
+        {
+            // The member has given up waiting, and stores the value later.
+        }
+    }
+
+    private async Task UntilStatusAsync(KvClient client, Func<StatusResponse, bool> isReached)
+    {
+        while (!isReached(await client.Maintenance.StatusAsync()))
+            await _poll.WaitForNextTickAsync(_patience.Token);
+    }
+
+    private ServerProcess NewMember() => ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), SmallBudget);
+
+    private async Task<(ServerProcess Member, KvClient Client)> StartAsync(ServerProcess member)
+    {
+        var client = ClientOf(member);
+        _owned.AddRange(client, member);
+        member.Start();
+        await member.UntilReadyAsync();
+        return (member, client);
+    }
+}
