@@ -24,6 +24,9 @@ public abstract record ArchiveUrl(string Text)
     /// <summary>Asks nobody yet, and creates nothing. Dispose the result if it is disposable.</summary>
     public abstract IArchiveStore Open();
 
+    /// <summary>The directory of a file URL. Null for S3.</summary>
+    public string? LocalPath => (this as OfDirectory)?.Root;
+
     /// <summary>True for files in this directory or below it.</summary>
     public bool IsInside(string directory) => this is OfDirectory files
         && (files.Root + "/").StartsWith(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory)) + "/", StringComparison.Ordinal);

@@ -24,6 +24,11 @@ public sealed class CheckTests : IDisposable
     [InlineData("ETCD_QUOTA_BACKEND_BYTES=8 gigs", 1, "error: invalid value \"8 gigs\" for ETCD_QUOTA_BACKEND_BYTES")]
     [InlineData("ETCD_INITIAL_CLUSTER_TOKEN=a # b", 1, "line 6: systemd keeps the comment as part of the value of ETCD_INITIAL_CLUSTER_TOKEN")]
     [InlineData("ETCD_QOUTA=1", 0, "warning: unrecognized environment variable ETCD_QOUTA")]
+    [InlineData("ETCD_QUOTA_BACKEND_BYTES=8", 0, "warning: --quota-backend-bytes: 8 bytes are full almost at once")]
+    [InlineData("etcd_name=a", 0, "warning: HERE/env: etcd_name has no effect")]
+    [InlineData("ETCD_NAME=$HOSTNAME", 0, "warning: HERE/env: systemd does not replace ~ or variables in the value of ETCD_NAME")]
+    [InlineData("ETCD_ARCHIVE_URL=file://HERE/env/archive", 0, "warning: --archive-url: HERE/env is not a directory")]
+    [InlineData("ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:1", 0, "warning: --advertise-client-urls: the member does not listen at http://127.0.0.1:1;")]
     [InlineData("ETCD_UNSAFE_NO_FSYNC=true", 0, "warning: --unsafe-no-fsync")]
     [InlineData("ETCD_FORCE_NEW_CLUSTER=true", 0, "warning: --force-new-cluster")]
     [InlineData("ETCD_BCRYPT_COST=1", 0, "warning: invalid --bcrypt-cost; using the default (cost: ")]
@@ -86,6 +91,7 @@ public sealed class CheckTests : IDisposable
     }
 
     [Theory]
+    [InlineData("5k", 5000)]
     [InlineData("8GB", 8_000_000_000)]
     [InlineData("8GiB", 8L << 30)]
     [InlineData("0.5 gib", 1L << 29)]

@@ -13,6 +13,9 @@ internal static class CheckCommand
     private const string FileFlag = "env-file";
     private const string UserFlag = "user";
 
+    /// <summary>A smaller quota is most likely a number that has lost its unit.</summary>
+    private const long QuotaBytesMin = 1_000_000;
+
     public static void WriteUsage(TextWriter output)
     {
         output.WriteLine($"  kvstore {Word} [--{FileFlag} FILE] [--{UserFlag} NAME] [flags]");
@@ -60,6 +63,8 @@ internal static class CheckCommand
         places.CheckOutputs();
         places.CheckListeners();
         report.Try(() => SecurityCheck.Run(options, report));
+        if (options.QuotaBytes is > 0 and < QuotaBytesMin and var quota)
+            report.Warn(FormattableString.Invariant($"--quota-backend-bytes: {quota} bytes are full almost at once; write the size with a unit, such as 8GiB"));
         if (options.Maintenance.ForcesNewCluster)
             report.Warn("--force-new-cluster: each start removes all other members; remove this flag after one start");
         if (!hasData && !options.JoinsExistingCluster && options.InitialCluster.Count is > 0 and var count && count % 2 == 0)
@@ -76,6 +81,14 @@ internal static class CheckCommand
         var file = EnvironmentFile.Read(path);
         foreach (var problem in file.Problems)
             report.Error($"{path}: {problem}");
+        foreach (var (name, value) in file.Values.Where(static variable => variable.Key.StartsWith("ETCD_", StringComparison.OrdinalIgnoreCase)))
+        {
+            if (!name.StartsWith("ETCD_", StringComparison.Ordinal))
+                report.Warn($"{path}: {name} has no effect; write it in capital letters");
+            else if (value.StartsWith("~/", StringComparison.Ordinal) || value.StartsWith('$') || value.Contains("${", StringComparison.Ordinal))
+                report.Warn($"{path}: systemd does not replace ~ or variables in the value of {name}; write the value itself");
+        }
+
         return file.Values;
     }
 

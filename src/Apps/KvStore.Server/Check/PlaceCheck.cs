@@ -45,11 +45,16 @@ internal sealed class PlaceCheck(ServerOptions options, bool isService, CheckRep
             CheckFile("log-outputs", output, createsDirectory: options.LogRotation is not null);
         if (options.Audit is { IsStandardOutput: false } audit)
             CheckFile("audit-log", audit.File, createsDirectory: false);
+        // A member starts without its archive, which may be mounted later.
+        if (options.Archive?.Url.LocalPath is { } archive && ProblemOf("archive-url", archive, isCreated: true) is { } problem)
+            report.Warn(problem);
     }
 
     /// <summary>Binds each address without listening, so no client notices it.</summary>
     public void CheckListeners()
     {
+        CheckAdvertised("advertise-client-urls", options.AdvertiseClient, [.. options.ListenClient, .. options.ListenClientHttp]);
+        CheckAdvertised("initial-advertise-peer-urls", options.AdvertisePeer, [.. options.ListenPeer]);
         using var sockets = new ListenSockets(options.SharesPorts);
         foreach (var (flag, urls) in KvServer.ListenersOf(options))
         {
@@ -60,6 +65,16 @@ internal sealed class PlaceCheck(ServerOptions options, bool isService, CheckRep
                 else
                     report.Try(() => Bind(sockets, flag, place[0]));
             }
+        }
+    }
+
+    /// <summary>Only for a host that both flags name. Another host may be a proxy, or a container's machine, with ports of its own.</summary>
+    private void CheckAdvertised(string flag, IEnumerable<string> advertised, List<ServerUrl> listened)
+    {
+        foreach (var url in advertised.Select(url => ServerUrl.Parse(flag, url)).Where(static url => !url.IsUnix))
+        {
+            if (listened.Exists(other => other.Host == url.Host) && !listened.Exists(other => other.Port == url.Port && other.IsTls == url.IsTls))
+                report.Warn($"--{flag}: the member does not listen at {url.Url}; correct the port or the scheme, unless a proxy is there");
         }
     }
 
@@ -90,20 +105,25 @@ internal sealed class PlaceCheck(ServerOptions options, bool isService, CheckRep
 
     private void CheckDirectory(string flag, string directory, bool isCreated)
     {
+        if (ProblemOf(flag, directory, isCreated) is { } problem)
+            report.Error(problem);
+    }
+
+    private string? ProblemOf(string flag, string directory, bool isCreated)
+    {
         var path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory));
         var root = Array.Find(_ofUnit, root => (path + "/").StartsWith(root + "/", StringComparison.Ordinal));
         if (isService && root is null)
             report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, unless a drop-in file adds it to ReadWritePaths=");
         if (isService && root is not null && !Directory.Exists(root) && (isCreated || path == root))
-            return;
+            return null;
         var existing = path;
         while (!Path.Exists(existing))
             existing = Path.GetDirectoryName(existing)!;
         if (!Directory.Exists(existing))
-            report.Error($"--{flag}: {existing} is not a directory");
-        else if (existing != path && !isCreated)
-            report.Error($"--{flag}: the directory {path} does not exist; create it");
-        else if (!FileNames.MayChange(existing))
-            report.Error($"--{flag}: cannot write in {existing}; give {path} to the member's user");
+            return $"--{flag}: {existing} is not a directory";
+        if (existing != path && !isCreated)
+            return $"--{flag}: the directory {path} does not exist; create it";
+        return FileNames.MayChange(existing) ? null : $"--{flag}: cannot write in {existing}; give {path} to the member's user";
     }
 }
