@@ -80,7 +80,7 @@ public sealed partial class HostileValueTests
         foreach (var levels in new[] { limit + 1, limit + 2 + new Prng(1).Below(1000), 50_000 })
         {
             var value = Decode(Nested(format, levels));
-            (value.Kind, value.Problem).Should().Be(format == "json" ? (ValueKind.Text, null) : (ValueKind.Bytes, $"nested deeper than {limit} levels"));
+            (value.Kind, value.Problem).Should().Be((format == "json" ? ValueKind.Text : ValueKind.Bytes, $"nested deeper than {limit} levels"));
         }
     }
 

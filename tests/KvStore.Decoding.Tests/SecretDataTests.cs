@@ -73,6 +73,15 @@ public sealed class SecretDataTests
         .Be(isHidden ? "# 21 bytes, hidden: it may be a Secret\n" : Password + "\n");
 
     [Fact]
+    public void DamagedKind_UnderAnotherKey_IsKnownByTheCopyInItsAnnotation()
+    {
+        static string Field(int number, string content) => $"{(char)((number << 3) | 2)}{(char)content.Length}{content}";
+        var copy = Field(12, Field(1, "copy") + Field(2, """{"kind":"Secret","data":{}}"""));
+        var stored = "k8s\0" + Field(1, Field(1, "v1") + Field(2, "Secreu")) + Field(2, Field(1, copy) + Field(2, Field(1, "pw") + Field(2, Password)));
+        Decode(Utf8(stored)).Printed().Should().Contain("kind: Secreu").And.NotContain(Password);
+    }
+
+    [Fact]
     public void EveryCut_IsHidden_EvenWithoutTheKey()
     {
         foreach (var secret in Secrets())

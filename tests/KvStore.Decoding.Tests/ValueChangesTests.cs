@@ -16,16 +16,23 @@ public sealed class ValueChangesTests
     [Theory]
     [InlineData("same", "same")]
     [InlineData("a\nb\nc\nd", "x\na\nb\nD", "Added line 1:  > x", "Changed line 4: c > D", "Removed line 4: d > ")]
-    [InlineData("a", "a\n", "Added line 2:  > ")]
+    [InlineData("a", "a\n", "Added final line break:  > \\n")]
+    [InlineData("a\n", "a", "Removed final line break: \\n > ")]
+    [InlineData("\0a", "\0b", "Changed value: 2 bytes > 2 bytes (first difference at offset 1)")]
     [InlineData("a", "\e", "Changed line 1: a > \\u001b")]
     [InlineData("[1,2,3]", "[0,1,2,3]", "Added [0]:  > 0")]
     [InlineData("""{"a.b":1,"c":{"d":1}}""", """{"a.b":null,"e":[]}""", "Changed [\"a.b\"]: 1 > null", "Removed c: {\"d\":1} > ", "Added e:  > []")]
     [InlineData("""{"a":"x\ny"}""", """{"a":"x\nz"}""", "Changed a line 2: y > z")]
     [InlineData("""[{"name":"a"},{"name":"b"}]""", """[{"name":"b"},{"name":"a"}]""", "Removed [0]: {\"name\":\"a\"} > ", "Added [1]:  > {\"name\":\"a\"}")]
-    [InlineData("[1]", "[ 1 ]", "Changed value: JSON, 3 bytes > JSON, 5 bytes")]
+    [InlineData("[1]", "[ 1 ]", "Changed value: JSON, 3 bytes > JSON, 5 bytes (only the formatting differs)")]
     [InlineData("a", "\0", "Changed value: text, 1 bytes > 1 bytes")]
     public void Values_GiveTheirChanges(string before, string after, params string[] changes) =>
         Changes(Decode(Utf8(before)), Decode(Utf8(after))).Should().Equal(changes);
+
+    [Fact]
+    public void ArrayThatIsTooDeep_NamesTheLimit_AndOtherTextInBracketsNothing() =>
+        (Decode(Utf8(new string('[', 150) + new string(']', 150))).Summary, Decode(Utf8("[a]")).Summary)
+            .Should().Be(("text, 300 bytes (nested deeper than 100 levels)", "text, 3 bytes"));
 
     [Fact]
     public void ManyLongTexts_ShareOneBudget_AndAreThenPairedByPosition()

@@ -103,7 +103,7 @@ public sealed class DecodedValue
         var isText = bytes.Length <= DecodingLimits.ValueBytesMax && Utf8.IsValid(bytes) && !value.Contains((byte)0);
         // Much text begins with a bracket, and was never meant to be JSON.
         return isText
-            ? new DecodedValue(bytes, ValueKind.Text) { Problem = value.StartsWith("{\""u8) ? problem : null }
+            ? new DecodedValue(bytes, ValueKind.Text) { Problem = value.StartsWith("{\""u8) || problem != JsonTree.Damaged ? problem : null }
             : new DecodedValue(bytes, ValueKind.Bytes) { Problem = problem };
     }
 
@@ -203,7 +203,7 @@ public sealed class DecodedValue
             {
                 ApiVersion = TerminalText.Line(version),
                 ObjectKind = TerminalText.Line(kind),
-                SecretsHidden = !showSecrets && (hasSecretKey || kind is "Secret" or "SecretList" ? SecretData.Hide(map) : SecretData.HideEmbedded(map)),
+                SecretsHidden = !showSecrets && (hasSecretKey || kind is "Secret" or "SecretList" ? SecretData.Hide(map) : SecretData.HideInOther(map)),
                 Fields = tree,
             };
         }

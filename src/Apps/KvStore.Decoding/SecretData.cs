@@ -47,6 +47,13 @@ internal static class SecretData
         _ => null,
     });
 
+    /// <summary>An object of an unknown kind has numbers for names. If it holds the copy of a Secret, it may be that Secret with a damaged kind.</summary>
+    public static bool HideInOther(TreeMap other)
+    {
+        var hasHidden = HideEmbedded(other);
+        return hasHidden && other["1"] is not null ? Hide(other) : hasHidden;
+    }
+
     /// <summary>Hides Secrets within other objects, such as the manifests that a custom resource carries as fields or as text.</summary>
     public static bool HideEmbedded(Tree tree)
     {

@@ -66,6 +66,15 @@ public sealed class ConsoleDecodeTests(OneMember member)
     }
 
     [Fact]
+    public void LongField_IsShownFromItsDifference()
+    {
+        static ShownValue Value(int end) => new(GoText.ToBytes("k"), GoText.ToBytes($$"""{"a":"{{new string('x', 300)}}{{end}}"}"""), showsSecrets: false);
+        var field = Value(2).ChangesSince(Value(1))!["fields"]![0]!;
+        Bytes(field["before"]!["start"]).Should().EndWith("xxx1\"");
+        Bytes(field["after"]!["start"]).Should().EndWith("xxx2\"");
+    }
+
+    [Fact]
     public async Task Watch_InAFlood_ReadsFewPreviousValues()
     {
         var (time, reads) = (new MovedTime(), 0);

@@ -17,6 +17,8 @@ internal static class SnapshotReading
         var name = GoText.ToUnicode(path);
         try
         {
+            if (Directory.Exists(name))
+                throw new CtlException(ExitCode.Error, $"{act} {path}: is a directory; give a snapshot's file, which `kvctl snapshot save` makes");
             if (!File.Exists(name))
                 throw new CtlException(ExitCode.Error, $"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name);

@@ -1,3 +1,8 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Google.Protobuf;
@@ -130,6 +135,21 @@ internal sealed class ValueDisplay
         }),
     ]);
 
-    /// <summary>One line in ASCII: the default encoder escapes all other characters.</summary>
-    public static void WriteJson(TextWriter output, JsonObject json) => output.Write(json.ToJsonString() + "\n");
+    /// <summary>One line in ASCII. The default encoder would also write quotes and angle brackets as numbers, which are hard to read.</summary>
+    public static void WriteJson(TextWriter output, JsonObject json)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(bytes, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+            json.WriteTo(writer);
+        var line = new StringBuilder(bytes.WrittenCount + 1);
+        foreach (var character in Encoding.UTF8.GetString(bytes.WrittenSpan))
+        {
+            if (character <= '~')
+                line.Append(character);
+            else
+                line.Append(CultureInfo.InvariantCulture, $"\\u{(int)character:X4}");
+        }
+
+        output.Write(line.Append('\n').ToString());
+    }
 }

@@ -26,7 +26,7 @@ public static class ValueChanges
             changes.Add(new FieldChange(ChangeKind.Changed, "metadata.managedFields", null, null));
         }
 
-        return changes.Count is 0 or > ChangesMax ? [FieldChange.Of("value", before.Summary, after.Summary)] : changes;
+        return changes.Count is 0 or > ChangesMax ? [FieldChange.Of("value", before.Summary, after.Summary + Hint(before, after, changes.Count))] : changes;
     }
 
     /// <summary>One line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes last, because it changes with all else.</summary>
@@ -36,6 +36,15 @@ public static class ValueChanges
             .OrderBy(static path => path.StartsWith("metadata.", StringComparison.Ordinal)).ToList();
         return paths.Count == 0 ? "no change" : string.Join(", ", paths.Take(pathsMax)) + (paths.Count > pathsMax ? $" and {paths.Count - pathsMax} more" : "");
     }
+
+    /// <summary>For a change of the whole value, whose two summaries may be equal.</summary>
+    private static string Hint(DecodedValue before, DecodedValue after, int changes) => (before.Kind, after.Kind) switch
+    {
+        _ when changes > 0 || before.SecretsHidden || after.SecretsHidden => "",
+        (ValueKind.Json, ValueKind.Json) => " (only the formatting differs)",
+        (ValueKind.Bytes, ValueKind.Bytes) => FormattableString.Invariant($" (first difference at offset {before.Stored.CommonPrefixLength(after.Stored)})"),
+        _ => "",
+    };
 
     private static IEnumerable<FieldChange> Details(DecodedValue before, DecodedValue after)
     {
@@ -116,6 +125,8 @@ public static class ValueChanges
         var (breaksBefore, breaksAfter) = (before.AsSpan().Count('\n'), after.AsSpan().Count('\n'));
         if (Math.Max(breaksBefore, breaksAfter) > DecodingLimits.PartsMax)
             return [FieldChange.Of(path.Length > 0 ? path.TrimEnd() : "value", $"{breaksBefore + 1} lines", $"{breaksAfter + 1} lines")];
+        if (before + "\n" == after || before == after + "\n")
+            return [FieldChange.Of($"{path}final line break", breaksBefore < breaksAfter ? null : "\\n", breaksBefore < breaksAfter ? "\\n" : null)];
         var (old, now) = (before.Split('\n'), after.Split('\n'));
         return alignment.Differences(old, now).Select(pair => FieldChange.Of(
             $"{path}line {(pair.After ?? pair.Before) + 1}",

@@ -6,6 +6,8 @@ namespace KvStore.Decoding;
 /// <summary>Reads JSON, the usual form of custom resources.</summary>
 internal static class JsonTree
 {
+    public const string Damaged = "damaged JSON";
+
     public static Tree Read(ReadOnlySpan<byte> json, DecodingLimits limits, int depth)
     {
         // One more level than the limit, so that the limit's own message is the one reported.
@@ -21,7 +23,7 @@ internal static class JsonTree
         catch (Exception failed) when (failed is JsonException or InvalidOperationException)
         {
             // GetString reports invalid UTF-8 and half a surrogate pair as an invalid operation.
-            throw new UndecodableException("damaged JSON");
+            throw new UndecodableException(Damaged);
         }
     }
 

@@ -17,6 +17,9 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
     /// <summary>For a path or a value in a row.</summary>
     private const int FieldBytesMax = 120;
 
+    /// <summary>The characters before a difference that is far from the start.</summary>
+    private const int SameLengthShown = 20;
+
     private readonly DecodedValue _decoded = DecodedValue.Of(key.Span, value.Span, showsSecrets);
 
     public bool HasFields => _decoded.Kind is ValueKind.Kubernetes or ValueKind.Json;
@@ -61,9 +64,17 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
         return new()
         {
             ["total"] = changes.Count,
-            ["fields"] = PageJson.List(first, static change =>
-                new JsonObject { ["path"] = Start(change.Path), ["before"] = Start(change.Before), ["after"] = Start(change.After) }),
+            ["fields"] = PageJson.List(first, Field),
         };
+    }
+
+    /// <summary>Leaves out a long start that both sides share, or the row would not reach their difference.</summary>
+    private static JsonObject Field(FieldChange change)
+    {
+        var same = change.Before.AsSpan().CommonPrefixLength(change.After);
+        var skipped = Encoding.UTF8.GetByteCount(change.Before.AsSpan(0, same)) > FieldBytesMax - SameLengthShown ? same - SameLengthShown : 0;
+        string? Rest(string? side) => skipped == 0 || side is null ? side : "…" + side[(char.IsLowSurrogate(side[skipped]) ? skipped + 1 : skipped)..];
+        return new() { ["path"] = Start(change.Path), ["before"] = Start(Rest(change.Before)), ["after"] = Start(Rest(change.After)) };
     }
 
     private static string? Base64(string? text) => text is null ? null : Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
