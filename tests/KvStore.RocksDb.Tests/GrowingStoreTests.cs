@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using KvStore.Platform;
 
 namespace KvStore.RocksDb.Tests;
@@ -19,6 +20,36 @@ public sealed class GrowingStoreTests : IDisposable
         TableSizes.For(storeMebibytes << 20, new RocksStoreOptions { FirstTableBytes = 4 << 20, WriteBufferBytes = 32 << 20 })
             .Should().Be(new TableSizes(table << 20, file << 20));
 
+    [Theory]
+    [InlineData(4, int.MaxValue, 12, 28, 44)]
+    [InlineData(8, int.MaxValue, 8, 24, 40)]
+    [InlineData(64, int.MaxValue, 4, 20, 36)]
+    [InlineData(4, 32, 12, 28, 32)]
+    [InlineData(4, 6, 3, 5, 6)]
+    public void SmallTables_AreMergedInLargerGroups_IfTheMemoryAllows(long mebibytes, int tablesMax, int merged, int slowing, int stopping) =>
+        WaitingTables.For(mebibytes << 20, tablesMax).Should().Be(new WaitingTables(merged, slowing, stopping));
+
+    /// <summary>Two more may be written from memory after the writes have stopped.</summary>
+    [Fact]
+    public void WaitingTables_StayFew_AlsoBeforeTheFirstFlush()
+    {
+        var directory = _scratch.NewPath();
+        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { WriteBufferBytes = 64 << 10, WaitingTablesMax = 4 });
+        var (batch, value) = (new StoreBatch(), new byte[70 << 10]);
+        for (var table = 0; table < 40; table++)
+        {
+            batch.Clear();
+            batch.Put([1], value);
+            store.Write(batch);
+        }
+
+        store.Flush();
+        store.Dispose();
+        var waiting = File.ReadLines(Path.Combine(directory, "LOG")).Where(static line => line.Contains("flush_finished", StringComparison.Ordinal))
+            .Select(static line => int.Parse(line.Split("\"lsm_state\": [")[1].Split(',')[0], CultureInfo.InvariantCulture));
+        waiting.Max().Should().BeInRange(1, 6);
+    }
+
     [Fact]
     public void OpenStore_BeginsSmall_Grows_AndGivesItsCacheBack()
     {
@@ -37,7 +68,7 @@ public sealed class GrowingStoreTests : IDisposable
         }
 
         store.Flush();
-        Options().Should().Contain(" write_buffer_size=262144\n");
+        Options().Should().Contain(" write_buffer_size=262144\n").And.Contain(" level0_file_num_compaction_trigger=12\n");
         for (byte key = 0; key < 110; key++)
             store.TryGet([1, key], new ArrayBufferWriter<byte>()).Should().BeTrue();
         cache.UsedBytes.Should().BeGreaterThan(2 << 20);

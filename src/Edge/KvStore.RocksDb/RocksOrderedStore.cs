@@ -12,7 +12,7 @@ namespace KvStore.RocksDb;
 /// <remarks>
 /// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory tables itself, and again
 /// when it is closed. After a failed background flush every write fails, so the caller must stop the process. RocksDB starts to merge files
-/// only after the first flush. A starting member first reads all keys, and unfinished merges would take a core from that. Enabling merges
+/// only after the first flush or full table. A starting member first reads all keys, and unfinished merges would take a core from that. Enabling merges
 /// costs two syncs, which would delay the first write and so the member's first answer.
 /// </remarks>
 public sealed class RocksOrderedStore : IOrderedStore
@@ -100,7 +100,8 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => _database.TryGetCached(_cachedRead, key, destination);
 
-    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) => Scan(fromInclusive, toExclusive, ScanReadBytes);
+    public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
+        Scan(fromInclusive, toExclusive, _options.BuffersScans ? ScanReadBytes : GrowingReadBytes);
 
     public IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         new AheadScan(Scan(fromInclusive, toExclusive, GrowingReadBytes));
@@ -114,8 +115,7 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     public void Flush()
     {
-        if (!_isMerging)
-            BeginMerging();
+        BeginMerging();
         var started = Stopwatch.GetTimestamp();
         _database.Flush(_flushOptions);
         _options.Flushed?.Invoke(Stopwatch.GetElapsedTime(started));
@@ -181,6 +181,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         if (_bytesSinceResize < _tables.WriteBufferBytes)
             return;
         _bytesSinceResize = 0;
+        BeginMerging();
         var fileBytes = _database.Property("rocksdb.live-sst-files-size\0"u8);
         _options.SharedCache?.GrowFor(fileBytes);
         var wanted = TableSizes.For(fileBytes, _options);
@@ -188,13 +189,13 @@ public sealed class RocksOrderedStore : IOrderedStore
         if (wanted.TableFileBytes <= _tables.TableFileBytes && wanted.TableFileBytes > _tables.TableFileBytes / 4)
             return;
         _tables = wanted;
-        wanted.ApplyTo(_database);
+        wanted.ApplyTo(_database, _options);
     }
 
     private void BeginMerging()
     {
-        _database.SetOption("disable_auto_compactions\0"u8, "false\0"u8);
-        _isMerging = true;
+        if (!Interlocked.Exchange(ref _isMerging, true))
+            _database.SetOptions(("disable_auto_compactions", "false"));
     }
 
     private static RocksOrderedStore Open(string directory, RocksStoreOptions options, RocksCompression compression)

@@ -23,6 +23,15 @@ public sealed record RocksStoreOptions
     /// </summary>
     public int WriteBuffersMax { get; init; } = 3;
 
+    /// <summary>
+    /// With so many written tables that are not yet merged, writes wait. A merge and each scan hold one block of each of them, and a block
+    /// is at least as large as its value.
+    /// </summary>
+    public int WaitingTablesMax { get; init; } = int.MaxValue;
+
+    /// <summary>Whether a scan reads ahead into a buffer of its own. That is faster, but holds each large value twice.</summary>
+    public bool BuffersScans { get; init; } = true;
+
     /// <summary>Memory for uncompressed blocks, indexes and filters, in bytes. The operating system's page cache holds further data.</summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
 
@@ -104,6 +113,7 @@ public sealed record RocksStoreOptions
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(WriteBufferBytes, 64L << 10);
         ArgumentOutOfRangeException.ThrowIfLessThan(WriteBuffersMax, 2);
+        ArgumentOutOfRangeException.ThrowIfLessThan(WaitingTablesMax, 4);
         ArgumentOutOfRangeException.ThrowIfNegative(BlockCacheBytes);
         ArgumentOutOfRangeException.ThrowIfLessThan(BlockBytes, 512);
         ArgumentOutOfRangeException.ThrowIfNegative(BloomBitsPerKey);

@@ -9,7 +9,7 @@ namespace KvStore.RocksDb;
 /// </summary>
 internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes)
 {
-    /// <summary>A table is between an eighth and a sixteenth of the store. Four tables are merged at once, into files of the same size.</summary>
+    /// <summary>A table is between an eighth and a sixteenth of the store. Tables are merged into files of the same size.</summary>
     private const int StoreShare = 8;
 
     public static TableSizes For(long fileBytes, RocksStoreOptions options)
@@ -20,12 +20,17 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
         return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes));
     }
 
-    /// <summary>RocksDB writes and syncs its file of options for each of the two.</summary>
-    public void ApplyTo(DatabaseHandle database)
+    /// <summary>In one call, because RocksDB writes and syncs its file of options for each.</summary>
+    public void ApplyTo(DatabaseHandle database, RocksStoreOptions options)
     {
-        database.SetOption("write_buffer_size\0"u8, Text(WriteBufferBytes));
-        database.SetOption("target_file_size_base\0"u8, Text(TableFileBytes));
+        var waiting = WaitingTables.For(WriteBufferBytes, options.WaitingTablesMax);
+        database.SetOptions(
+            ("write_buffer_size", Text(WriteBufferBytes)),
+            ("target_file_size_base", Text(TableFileBytes)),
+            ("level0_file_num_compaction_trigger", Text(waiting.Merged)),
+            ("level0_slowdown_writes_trigger", Text(waiting.Slowing)),
+            ("level0_stop_writes_trigger", Text(waiting.Stopping)));
     }
 
-    private static byte[] Text(long number) => System.Text.Encoding.ASCII.GetBytes(number.ToString(CultureInfo.InvariantCulture) + '\0');
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

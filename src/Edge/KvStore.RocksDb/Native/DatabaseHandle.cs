@@ -95,19 +95,12 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         ErrorString.ThrowIfSet(error);
     }
 
-    /// <summary>Changes an option of the open database.</summary>
-    /// <param name="nameZeroTerminated">The name as a literal that ends with a zero byte.</param>
-    /// <param name="valueZeroTerminated">The value as a literal that ends with a zero byte.</param>
-    public void SetOption(ReadOnlySpan<byte> nameZeroTerminated, ReadOnlySpan<byte> valueZeroTerminated)
+    /// <summary>Changes options of the open database.</summary>
+    public void SetOptions(params (string Name, string Value)[] options)
     {
         nint error = 0;
-        fixed (byte* name = nameZeroTerminated, value = valueZeroTerminated)
-        {
-            var names = name;
-            var values = value;
-            RocksDbNative.rocksdb_set_options(this, 1, &names, &values, ref error);
-        }
-
+        RocksDbNative.rocksdb_set_options(
+            this, options.Length, [.. options.Select(static option => option.Name)], [.. options.Select(static option => option.Value)], ref error);
         ErrorString.ThrowIfSet(error);
     }
 

@@ -58,10 +58,14 @@ internal static class OpenOptions
     {
         RocksDbNative.rocksdb_options_set_target_file_size_base(options, (ulong)from.TableFileBytes);
         RocksDbNative.rocksdb_options_set_max_bytes_for_level_base(options, (ulong)from.LevelBaseBytes);
+        var waiting = WaitingTables.For(from.WriteBufferBytes, from.WaitingTablesMax);
+        RocksDbNative.rocksdb_options_set_level0_file_num_compaction_trigger(options, waiting.Merged);
+        RocksDbNative.rocksdb_options_set_level0_slowdown_writes_trigger(options, waiting.Slowing);
+        RocksDbNative.rocksdb_options_set_level0_stop_writes_trigger(options, waiting.Stopping);
         // Derives the size of each level from the last one. So the files are only about 1.1 times as large as the data.
         RocksDbNative.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
         RocksDbNative.rocksdb_options_set_max_background_jobs(options, from.BackgroundJobsMax);
-        // Until the first flush; see RocksOrderedStore.
+        // Until a table is written; see RocksOrderedStore.
         RocksDbNative.rocksdb_options_set_disable_auto_compactions(options, 1);
         // Point reads use only revisions that the index contains. So the last level, with nine tenths of the keys, needs no filter.
         RocksDbNative.rocksdb_options_set_optimize_filters_for_hits(options, 1);

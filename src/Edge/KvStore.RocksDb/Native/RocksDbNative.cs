@@ -45,8 +45,8 @@ internal static unsafe partial class RocksDbNative
     [LibraryImport(Library)]
     internal static partial void rocksdb_flush(DatabaseHandle db, FlushOptionsHandle options, ref nint errptr);
 
-    [LibraryImport(Library)]
-    internal static partial void rocksdb_set_options(DatabaseHandle db, int count, byte** keys, byte** values, ref nint errptr);
+    [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial void rocksdb_set_options(DatabaseHandle database, int count, [In] string[] names, [In] string[] values, ref nint error);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_compact_range_opt(DatabaseHandle db, CompactOptionsHandle opt, byte* start_key, nuint start_key_len, byte* limit_key, nuint limit_key_len);
@@ -166,6 +166,15 @@ internal static unsafe partial class RocksDbNative
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_background_jobs(OptionsHandle options, int value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_options_set_level0_file_num_compaction_trigger(OptionsHandle options, int value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_options_set_level0_slowdown_writes_trigger(OptionsHandle options, int value);
+
+    [LibraryImport(Library)]
+    internal static partial void rocksdb_options_set_level0_stop_writes_trigger(OptionsHandle options, int value);
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_log_file_size(OptionsHandle options, nuint value);

@@ -1,0 +1,24 @@
+namespace KvStore.RocksDb;
+
+/// <summary>How many written memory tables wait for their merge, in RocksDB's level 0 (ADR 0044).</summary>
+/// <param name="Merged">With so many, a merge begins.</param>
+/// <param name="Slowing">With so many, writes slow down.</param>
+/// <param name="Stopping">With so many, writes wait for the merge.</param>
+internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
+{
+    /// <summary>A merge rewrites all of a small store. With four tables of 4 MiB, that took a tenth of the processor time at full load.</summary>
+    private const long MergedBytes = 64L << 20;
+
+    /// <summary>RocksDB's default.</summary>
+    private const int MergedMin = 4;
+
+    /// <summary>A read asks the filter of each waiting table.</summary>
+    private const int MergedMax = 12;
+
+    /// <summary>If <paramref name="tablesMax"/> allows, 16 and 32 further tables may wait, as by default.</summary>
+    public static WaitingTables For(long tableBytes, int tablesMax)
+    {
+        var merged = Math.Min((int)Math.Clamp(MergedBytes / tableBytes, MergedMin, MergedMax), tablesMax / 2);
+        return new WaitingTables(merged, Math.Min(merged + 16, tablesMax - 1), Math.Min(merged + 32, tablesMax));
+    }
+}
