@@ -61,12 +61,15 @@ public sealed class ContainerTests(ITestOutputHelper output)
         Array.ForEach(watches, static watch => watch.Dispose());
     }
 
+    /// <summary>The fixed seed has snapshots and slow watchers read large values while they are written, outside the heap.</summary>
     [Theory(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]
-    [InlineData(128, 1)]
-    [InlineData(1024, 4)]
-    public async Task HostileMix_EndsNoMember(long mebibytes, int scale)
+    [InlineData(128, 1, 1688136543)]
+    [InlineData(128, 1, null)]
+    [InlineData(1024, 4, null)]
+    public async Task HostileMix_EndsNoMember(long mebibytes, int scale, int? fixedSeed)
     {
-        var seed = Environment.GetEnvironmentVariable("KVSTORE_SEED") is { } given ? int.Parse(given, CultureInfo.InvariantCulture) : Random.Shared.Next();
+        var given = Environment.GetEnvironmentVariable("KVSTORE_SEED");
+        var seed = fixedSeed ?? (given is null ? Random.Shared.Next() : int.Parse(given, CultureInfo.InvariantCulture));
         output.WriteLine($"KVSTORE_SEED={seed}");
         using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], inGroups: true);
         var mix = new HostileMix(cluster, scale);

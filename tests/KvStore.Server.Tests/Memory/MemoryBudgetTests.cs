@@ -1,5 +1,6 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.RocksDb;
 
 namespace KvStore.Server.Tests;
 
@@ -7,8 +8,8 @@ public sealed class MemoryBudgetTests
 {
     /// <summary>All in MiB, as in the manual. From 1 GiB on, the first three parts are those of earlier releases.</summary>
     [Theory]
-    [InlineData(64, 8, 2, 38, 12)]
-    [InlineData(128, 16, 4, 76, 25)]
+    [InlineData(64, 4, 2, 38, 12)]
+    [InlineData(128, 8, 4, 76, 25)]
     [InlineData(1024, 128, 32, 608, 320)]
     [InlineData(2048, 256, 64, 1408, 853)]
     [InlineData(65536, 1024, 64, 64128, 42666)]
@@ -17,6 +18,29 @@ public sealed class MemoryBudgetTests
         var budget = MemoryBudget.Of(all << 20, containerBytes: null, machineBytes: 1L << 30);
         (budget.BlockCacheBytes, budget.WriteBufferBytes, budget.HeapBytes).Should().Be((cache << 20, buffer << 20, heap << 20));
         (budget.KeyBytes >> 20).Should().Be(keys);
+    }
+
+    /// <summary>In MiB. The runtime's limit stays below three quarters of a container, which `DOTNET_GCHeapHardLimit` stands for.</summary>
+    [Theory]
+    [InlineData(64, 44, 48)]
+    [InlineData(128, 88, 96)]
+    [InlineData(1024, 632, 960)]
+    public void Heap_MayBorrow_AndTheProcessLeavesRoomForItsCode(long all, long heap, long own)
+    {
+        var budget = MemoryBudget.Of(all << 20, containerBytes: null, machineBytes: 1L << 30);
+        (budget.HeapBytesMax, budget.OwnBytesMax).Should().Be((heap << 20, own << 20));
+    }
+
+    [Theory]
+    [InlineData(128, false, 6, false, 1)]
+    [InlineData(256, true, 8, false, 2)]
+    [InlineData(1024, false, 32, true, 4)]
+    public void SmallBudget_HasFewTablesAndScans(long mebibytes, bool hasArchive, int tables, bool buffersScans, int copies)
+    {
+        var budget = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true, HasArchive = hasArchive };
+        var store = budget.Store(new BlockCache(0));
+        (store.WaitingTablesMax, store.BuffersScans, budget.Limit(new NodeOptions(), new EntryLimits()).StoreCopiesMax)
+            .Should().Be((tables, buffersScans, copies));
     }
 
     [Fact]

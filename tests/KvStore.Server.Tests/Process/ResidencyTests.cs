@@ -30,7 +30,7 @@ public sealed class ResidencyTests
         member.Start();
         await member.UntilReadyAsync();
         member.Process.Errors.Should().Contain(
-            "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1476395008,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":67108864");
+            "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1501560832,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":67108864");
     }
 
     /// <summary>The runtime derives such a limit from a container of 128 MiB.</summary>
@@ -41,7 +41,7 @@ public sealed class ResidencyTests
         using var member = ServerProcess.OneMember("/usr/bin/env", folder.Combine("data")).Behind("DOTNET_GCHeapHardLimit=6000000", Checkout.Server);
         member.Start();
         await member.UntilReadyAsync();
-        member.Process.Errors.Should().Contain("\"heap-bytes-max\":79691776,");
+        member.Process.Errors.Should().Contain("\"heap-bytes-max\":92274688,");
         using var http = new HttpClient();
         (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"))).Should().Contain("\nkvstore_memory_budget_bytes 134217728\n")
             .And.Contain("\nkvstore_memory_keys_ratio 0.0").And.Contain("\nkvstore_memory_clients_ratio 0.0");

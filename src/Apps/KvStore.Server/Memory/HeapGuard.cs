@@ -86,6 +86,22 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
         _lock.Exit();
     }
 
+    /// <summary>Compacts the heap if the runtime holds more than its share.</summary>
+    public void GiveBackBorrowed()
+    {
+        if (!_lock.TryEnter())
+            return;
+        try
+        {
+            if (GC.GetGCMemoryInfo().TotalCommittedBytes > heapBytes)
+                Compact();
+        }
+        finally
+        {
+            _lock.Exit();
+        }
+    }
+
     /// <summary>The last resort. The first attempt closes nothing, because garbage may be the only cause.</summary>
     public bool TryMakeRoom(int bytes, int attempt)
     {

@@ -14,6 +14,7 @@ internal sealed class MemberMemory
 {
     private readonly MemoryBudget _budget;
     private readonly HeapGuard? _guard;
+    private readonly OwnMemoryGuard? _own;
     private readonly ILogger _logger;
     private Instant _spareCallsDue;
 
@@ -34,6 +35,7 @@ internal sealed class MemberMemory
         if (!budget.IsLimited)
             return;
         _guard = new HeapGuard(budget.HeapBytes, Clients);
+        _own = new OwnMemoryGuard(budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed]);
         LargeArrays.Limit = new HeapLimit(budget.BufferBytes(int.MaxValue, share: 64), _guard.BeforeAllocation, _guard.TryMakeRoom);
     }
 
@@ -53,13 +55,14 @@ internal sealed class MemberMemory
         NativeHeap.KeepSmall(arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Environment.ProcessorCount));
         if (!budget.IsLimited)
             return;
-        AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytes);
+        AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);
         GC.RefreshMemoryLimit();
     }
 
     public void OnTick(Instant now, EtcdServices services, PeerNetwork peers)
     {
         _guard?.OnTick();
+        _own?.OnTick(now);
         LimitEntries(peers);
         services.OnTick();
         Clients.SetLimit(_budget.ClientBytes(services.Keys.AllocatedBytes));
@@ -74,6 +77,12 @@ internal sealed class MemberMemory
         text.Only("kvstore_memory_budget_bytes", _budget.Bytes);
         text.Only("kvstore_memory_keys_ratio", keys.Fill);
         text.Only("kvstore_memory_clients_ratio", (double)Clients.HeldBytes / Clients.BytesMax);
+    }
+
+    private void EmptyCache()
+    {
+        Cache.Clear();
+        NativeHeap.Trim();
     }
 
     private void LimitEntries(PeerNetwork peers)

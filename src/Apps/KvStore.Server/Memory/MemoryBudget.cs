@@ -32,19 +32,34 @@ internal sealed record MemoryBudget
     /// <summary>True if the member writes an archive.</summary>
     public bool HasArchive { get; init; }
 
+    /// <summary>True if a few of the largest values are a large part of the budget. The store then gives up speed for memory.</summary>
+    public bool IsSmall => Bytes <= 256 * Mebi;
+
     /// <summary>For the store's cache of blocks.</summary>
-    public long BlockCacheBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
+    /// <remarks>Blocks leave gaps in the C library's memory. A small budget has no other room for them.</remarks>
+    public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
     /// <summary>For each of the store's memory tables.</summary>
     public long WriteBufferBytes => Math.Min(Bytes / 32, Store.WriteBufferBytes);
 
-    public long HeapBytes => Bytes - BlockCacheBytes - (WriteBufferBytes * Store.WriteBuffersMax) - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
+    public long HeapBytes => Bytes - CacheShareBytes - (WriteBufferBytes * Store.WriteBuffersMax) - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
+
+    /// <summary>
+    /// The runtime's limit. Closed connections free their memory late, and a flood goes on meanwhile. So the heap may borrow from the
+    /// other shares for a moment (ADR 0048).
+    /// </summary>
+    public long HeapBytesMax => HeapBytes + Math.Min(Bytes / 32 * 3, 24 * Mebi);
+
+    /// <summary>The rest is for the pages of the program, and the kernel's own data.</summary>
+    public long OwnBytesMax => Bytes - Math.Min(Bytes / 4, 64 * Mebi);
 
     /// <summary>For the index and the leases: a third of a small heap, and nearly two thirds of a large one.</summary>
     public long KeyBytes => Math.Max(HeapBytes / 3, (HeapBytes - (128 * Mebi)) / 3 * 2);
 
     /// <summary>For everything that the heap holds only while clients or other members wait for it.</summary>
     public long WorkBytes => HeapBytes - KeyBytes - IdleHeapBytes - ArchiveBytes;
+
+    private long CacheShareBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
 
     /// <summary>For the archive's queue and its other buffers.</summary>
     private long ArchiveBytes => HasArchive ? this.ArchiveQueueBytes() * 3L / 2 : 0;

@@ -24,12 +24,19 @@ internal static class MemoryShares
     /// <summary>A fixed buffer limits what a connection receives in each round trip. Only small containers need that.</summary>
     private const long FixedReceiveBufferBudgetMax = 256 * Mebi;
 
-    public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache) => new()
+    public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache)
     {
-        SharedCache = cache,
-        WriteBufferBytes = budget.WriteBufferBytes,
-        FirstTableBytes = FirstTableBytes,
-    };
+        var store = new RocksStoreOptions
+        {
+            SharedCache = cache,
+            WriteBufferBytes = budget.WriteBufferBytes,
+            FirstTableBytes = FirstTableBytes,
+            // Each may cost a merge and some scans a value of 1.5 MiB.
+            WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
+        };
+        // Few tables may wait, so their merge must be short. It rewrites the first level.
+        return budget.IsSmall ? store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi } : store;
+    }
 
     public static NodeOptions Limit(this MemoryBudget budget, NodeOptions node, EntryLimits entries)
     {
@@ -44,6 +51,8 @@ internal static class MemoryShares
             LoadedLogBytesMax = Math.Min(node.LoadedLogBytesMax, work / 16),
             ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
             SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
+            // Each copy has a scan. An archive takes one for its bases.
+            StoreCopiesMax = !budget.IsSmall ? node.StoreCopiesMax : budget.HasArchive ? 2 : 1,
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
             WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
             Wal = node.Wal with { BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32), LoadedBytesMax = work / 3 },

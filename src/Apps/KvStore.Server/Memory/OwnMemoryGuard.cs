@@ -1,0 +1,41 @@
+using System.Globalization;
+using KvStore.Primitives;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Keeps the memory that the system cannot take back below the budget, with room for the program's code (ADR 0048). The shares do not
+/// count what is free but not given back: the C library holds twice the bytes of a busy block cache. One thread.
+/// </summary>
+/// <param name="ownBytesMax">Above it, memory is given back.</param>
+/// <param name="ownBytes">Measures the process.</param>
+/// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough.</param>
+internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IReadOnlyList<Action> remedies)
+{
+    private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(500);
+
+    private Instant _due;
+
+    /// <summary>RssAnon, from statm in proc(5): the resident pages, less those of files. Zero where the system does not tell.</summary>
+    public static long OfProcess()
+    {
+        try
+        {
+            var pages = File.ReadAllText("/proc/self/statm").Split(' ');
+            return (long.Parse(pages[1], CultureInfo.InvariantCulture) - long.Parse(pages[2], CultureInfo.InvariantCulture)) * Environment.SystemPageSize;
+        }
+        catch (Exception unknown) when (unknown is IOException or UnauthorizedAccessException or OutOfMemoryException)
+        {
+            return 0;
+        }
+    }
+
+    public void OnTick(Instant now)
+    {
+        if (now < _due)
+            return;
+        _due = now + _period;
+        for (var i = 0; i < remedies.Count && ownBytes() > ownBytesMax; i++)
+            remedies[i]();
+    }
+}

@@ -1,0 +1,35 @@
+using KvStore.Primitives;
+
+namespace KvStore.Server.Tests;
+
+public sealed class OwnMemoryGuardTests
+{
+    /// <summary>The limit is 100, and each remedy frees 10.</summary>
+    [Theory]
+    [InlineData(100, "")]
+    [InlineData(101, "a")]
+    [InlineData(115, "ab")]
+    [InlineData(500, "abc")]
+    public void Remedies_RunInOrder_UntilTheMemoryFits_AndNotAgainAtOnce(long own, string expected)
+    {
+        var run = "";
+        var guard = new OwnMemoryGuard(100, () => own, [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))]);
+
+        guard.OnTick(default);
+        guard.OnTick(default(Instant) + TimeSpan.FromMilliseconds(400));
+        run.Should().Be(expected);
+
+        own = 101;
+        guard.OnTick(default(Instant) + TimeSpan.FromMilliseconds(500));
+        run.Should().Be(expected + "a");
+    }
+
+    [Fact]
+    public void OwnMemory_LeavesOutThePagesOfFiles()
+    {
+        // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may be off.
+        Enumerable.Range(0, 100).Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess()).Order().ElementAt(50)
+            .Should().BeGreaterThan(4 << 20);
+        OwnMemoryGuard.OfProcess().Should().BeGreaterThan(4 << 20);
+    }
+}
