@@ -21,21 +21,23 @@ public sealed class GrowingStoreTests : IDisposable
             .Should().Be(new TableSizes(table << 20, file << 20));
 
     [Theory]
-    [InlineData(4, int.MaxValue, 12, 28, 44)]
-    [InlineData(8, int.MaxValue, 8, 24, 40)]
-    [InlineData(64, int.MaxValue, 4, 20, 36)]
-    [InlineData(4, 32, 12, 28, 32)]
-    [InlineData(4, 6, 3, 5, 6)]
-    public void SmallTables_AreMergedInLargerGroups_IfTheMemoryAllows(long mebibytes, int tablesMax, int merged, int slowing, int stopping) =>
-        WaitingTables.For(mebibytes << 20, tablesMax).Should().Be(new WaitingTables(merged, slowing, stopping));
+    [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
+    [InlineData(8, int.MaxValue, 0, 8, 24, 40)]
+    [InlineData(64, int.MaxValue, 0, 4, 20, 36)]
+    [InlineData(4, 32, 16, 12, 28, 32)]
+    [InlineData(4, 6, 3, 3, 5, 6)]
+    [InlineData(4, 6, 2, 3, 19, 35)]
+    public void SmallTables_AreMergedInLargerGroups_IfTheMemoryAllows(
+        long mebibytes, int tablesMax, int largeTables, int merged, int slowing, int stopping) =>
+        WaitingTables.For(mebibytes << 20, tablesMax, largeTables).Should().Be(new WaitingTables(merged, slowing, stopping));
 
     /// <summary>Two more may be written from memory after the writes have stopped.</summary>
     [Fact]
-    public void WaitingTables_StayFew_AlsoBeforeTheFirstFlush()
+    public void TablesWithLargeValues_StayFew_AlsoBeforeTheFirstFlush()
     {
         var directory = _scratch.NewPath();
         using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { WriteBufferBytes = 64 << 10, WaitingTablesMax = 4 });
-        var (batch, value) = (new StoreBatch(), new byte[70 << 10]);
+        var (batch, value) = (new StoreBatch(), new byte[256 << 10]);
         for (var table = 0; table < 40; table++)
         {
             batch.Clear();
@@ -45,6 +47,7 @@ public sealed class GrowingStoreTests : IDisposable
 
         store.Flush();
         store.Dispose();
+        File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last()).Should().Contain(" level0_stop_writes_trigger=4\n");
         var waiting = File.ReadLines(Path.Combine(directory, "LOG")).Where(static line => line.Contains("flush_finished", StringComparison.Ordinal))
             .Select(static line => int.Parse(line.Split("\"lsm_state\": [")[1].Split(',')[0], CultureInfo.InvariantCulture));
         waiting.Max().Should().BeInRange(1, 6);

@@ -39,6 +39,8 @@ public sealed class RocksOrderedStore : IOrderedStore
     private readonly CompactOptionsHandle _mergeOptions = new();
     private readonly Lock _merge = new();
     private TableSizes _tables;
+    private WaitingTables _waiting;
+    private LargeValues _large;
     private long _bytesSinceResize;
     private bool _isMerging;
     private bool _isClosed;
@@ -79,6 +81,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         {
             using var native = new WriteBatchHandle(batch.Encoded());
             _database.Write(_writeOptions, native);
+            _large.OnWritten(batch);
             Resize(batch.Length);
         }
 
@@ -187,9 +190,13 @@ public sealed class RocksOrderedStore : IOrderedStore
         var wanted = TableSizes.For(fileBytes, _options);
         // A change delays this write by some syncs. So a store that is compacted regularly must not change with each compaction.
         if (wanted.TableFileBytes <= _tables.TableFileBytes && wanted.TableFileBytes > _tables.TableFileBytes / 4)
+            wanted = _tables;
+        var waiting = WaitingTables.For(wanted.WriteBufferBytes, _options.WaitingTablesMax, _large.Tables);
+        _large.OnNextTable();
+        if ((wanted, waiting) == (_tables, _waiting))
             return;
-        _tables = wanted;
-        wanted.ApplyTo(_database, _options);
+        (_tables, _waiting) = (wanted, waiting);
+        wanted.ApplyTo(_database, waiting);
     }
 
     private void BeginMerging()
@@ -206,7 +213,11 @@ public sealed class RocksOrderedStore : IOrderedStore
         var sized = options with { WriteBufferBytes = tables.WriteBufferBytes, TableFileBytes = tables.TableFileBytes };
         using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(native, Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count());
-        return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options) { _tables = tables };
+        return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options)
+        {
+            _tables = tables,
+            _waiting = WaitingTables.For(tables.WriteBufferBytes, options.WaitingTablesMax, largeTables: 0),
+        };
     }
 
     // RocksDB checks this before it changes any file (db/column_family.cc, CheckCompressionSupported).

@@ -24,8 +24,8 @@ public sealed record RocksStoreOptions
     public int WriteBuffersMax { get; init; } = 3;
 
     /// <summary>
-    /// With so many written tables that are not yet merged, writes wait. A merge and each scan hold one block of each of them, and a block
-    /// is at least as large as its value.
+    /// With so many written tables that are not yet merged, writes wait while large values are common. A merge and each scan hold one
+    /// block of each table, and a block is at least as large as its value.
     /// </summary>
     public int WaitingTablesMax { get; init; } = int.MaxValue;
 

@@ -21,9 +21,8 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     }
 
     /// <summary>In one call, because RocksDB writes and syncs its file of options for each.</summary>
-    public void ApplyTo(DatabaseHandle database, RocksStoreOptions options)
+    public void ApplyTo(DatabaseHandle database, WaitingTables waiting)
     {
-        var waiting = WaitingTables.For(WriteBufferBytes, options.WaitingTablesMax);
         database.SetOptions(
             ("write_buffer_size", Text(WriteBufferBytes)),
             ("target_file_size_base", Text(TableFileBytes)),

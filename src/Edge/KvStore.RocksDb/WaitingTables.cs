@@ -15,10 +15,14 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     /// <summary>A read asks the filter of each waiting table.</summary>
     private const int MergedMax = 12;
 
-    /// <summary>If <paramref name="tablesMax"/> allows, 16 and 32 further tables may wait, as by default.</summary>
-    public static WaitingTables For(long tableBytes, int tablesMax)
+    /// <summary>As by default, 16 and 32 further tables may wait, which lets writes go on during a long merge. Large values forbid that.</summary>
+    /// <param name="tableBytes">The size of a memory table.</param>
+    /// <param name="tablesMax">See <see cref="RocksStoreOptions.WaitingTablesMax"/>.</param>
+    /// <param name="largeTables">How many of the recent tables have large values.</param>
+    public static WaitingTables For(long tableBytes, int tablesMax, int largeTables)
     {
         var merged = Math.Min((int)Math.Clamp(MergedBytes / tableBytes, MergedMin, MergedMax), tablesMax / 2);
-        return new WaitingTables(merged, Math.Min(merged + 16, tablesMax - 1), Math.Min(merged + 32, tablesMax));
+        var stopping = Math.Min(merged + 32, largeTables >= tablesMax / 2 ? tablesMax : int.MaxValue);
+        return new WaitingTables(merged, Math.Min(merged + 16, stopping - 1), stopping);
     }
 }

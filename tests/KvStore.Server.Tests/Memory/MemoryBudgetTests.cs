@@ -32,8 +32,8 @@ public sealed class MemoryBudgetTests
     }
 
     [Theory]
-    [InlineData(128, false, 6, false, 1)]
-    [InlineData(256, true, 8, false, 2)]
+    [InlineData(128, false, 6, false, 2)]
+    [InlineData(256, true, 8, false, 3)]
     [InlineData(1024, false, 32, true, 4)]
     public void SmallBudget_HasFewTablesAndScans(long mebibytes, bool hasArchive, int tables, bool buffersScans, int copies)
     {

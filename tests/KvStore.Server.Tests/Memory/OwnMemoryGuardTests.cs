@@ -13,7 +13,7 @@ public sealed class OwnMemoryGuardTests
     public void Remedies_RunInOrder_UntilTheMemoryFits_AndNotAgainAtOnce(long own, string expected)
     {
         var run = "";
-        var guard = new OwnMemoryGuard(100, () => own, [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))]);
+        var guard = new OwnMemoryGuard(100, () => own, [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))], new Clock());
 
         guard.OnTick(default);
         guard.OnTick(default(Instant) + TimeSpan.FromMilliseconds(400));
@@ -25,11 +25,32 @@ public sealed class OwnMemoryGuardTests
     }
 
     [Fact]
+    public void SlowRemedy_GetsATenthOfTheTime()
+    {
+        var clock = new Clock();
+        var guard = new OwnMemoryGuard(0, static () => 1, [() => clock.Seconds++], clock);
+
+        for (var second = 0; second < 100; second++)
+            guard.OnTick(default(Instant) + TimeSpan.FromSeconds(second));
+
+        clock.Seconds.Should().Be(10);
+    }
+
+    [Fact]
     public void OwnMemory_LeavesOutThePagesOfFiles()
     {
         // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may be off.
         Enumerable.Range(0, 100).Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess()).Order().ElementAt(50)
             .Should().BeGreaterThan(4 << 20);
         OwnMemoryGuard.OfProcess().Should().BeGreaterThan(4 << 20);
+    }
+
+    private sealed class Clock : TimeProvider
+    {
+        public long Seconds { get; set; }
+
+        public override long TimestampFrequency => 1;
+
+        public override long GetTimestamp() => Seconds;
     }
 }

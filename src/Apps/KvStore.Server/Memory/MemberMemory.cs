@@ -35,7 +35,8 @@ internal sealed class MemberMemory
         if (!budget.IsLimited)
             return;
         _guard = new HeapGuard(budget.HeapBytes, Clients);
-        _own = new OwnMemoryGuard(budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed]);
+        _own = new OwnMemoryGuard(
+            budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed], TimeProvider.System);
         LargeArrays.Limit = new HeapLimit(budget.BufferBytes(int.MaxValue, share: 64), _guard.BeforeAllocation, _guard.TryMakeRoom);
     }
 

@@ -52,7 +52,8 @@ internal static class MemoryShares
             ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
             SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
             // Each copy has a scan. An archive takes one for its bases.
-            StoreCopiesMax = !budget.IsSmall ? node.StoreCopiesMax : budget.HasArchive ? 2 : 1,
+            StoreCopiesMax = !budget.IsSmall ? node.StoreCopiesMax : budget.HasArchive ? 3 : 2,
+            SnapshotSendsMax = budget.IsSmall ? 1 : node.SnapshotSendsMax,
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
             WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
             Wal = node.Wal with { BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32), LoadedBytesMax = work / 3 },

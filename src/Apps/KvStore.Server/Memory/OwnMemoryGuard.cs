@@ -10,7 +10,8 @@ namespace KvStore.Server;
 /// <param name="ownBytesMax">Above it, memory is given back.</param>
 /// <param name="ownBytes">Measures the process.</param>
 /// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough.</param>
-internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IReadOnlyList<Action> remedies)
+/// <param name="time">Measures the remedies.</param>
+internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IReadOnlyList<Action> remedies, TimeProvider time)
 {
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(500);
 
@@ -34,8 +35,11 @@ internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IRea
     {
         if (now < _due)
             return;
-        _due = now + _period;
+        var started = time.GetTimestamp();
         for (var i = 0; i < remedies.Count && ownBytes() > ownBytesMax; i++)
             remedies[i]();
+        // They delay raft's tick, so they get at most a tenth of the time.
+        var rest = 10 * time.GetElapsedTime(started);
+        _due = now + (rest > _period ? rest : _period);
     }
 }

@@ -176,7 +176,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             _flushDue = _now + _options.FlushInterval;
         _applied = applied.Index;
         _unflushedBytes += applied.Bytes;
-        // The store merges its files only after its first flush. Until then, the files of small memory tables pile up.
+        // The first flush comes early, because a store may wait for it before it merges the files that it was opened with.
         var bytesMax = _flushed == LogIndex.Zero ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes) : _options.FlushAfterBytes;
         if (_unflushedBytes >= bytesMax || (_applied > _flushed && _applied - _flushed >= _options.FlushAfterEntries))
             Flush();

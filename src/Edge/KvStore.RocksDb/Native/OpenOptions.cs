@@ -58,7 +58,7 @@ internal static class OpenOptions
     {
         RocksDbNative.rocksdb_options_set_target_file_size_base(options, (ulong)from.TableFileBytes);
         RocksDbNative.rocksdb_options_set_max_bytes_for_level_base(options, (ulong)from.LevelBaseBytes);
-        var waiting = WaitingTables.For(from.WriteBufferBytes, from.WaitingTablesMax);
+        var waiting = WaitingTables.For(from.WriteBufferBytes, from.WaitingTablesMax, largeTables: 0);
         RocksDbNative.rocksdb_options_set_level0_file_num_compaction_trigger(options, waiting.Merged);
         RocksDbNative.rocksdb_options_set_level0_slowdown_writes_trigger(options, waiting.Slowing);
         RocksDbNative.rocksdb_options_set_level0_stop_writes_trigger(options, waiting.Stopping);

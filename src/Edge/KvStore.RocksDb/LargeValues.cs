@@ -1,0 +1,28 @@
+using System.Numerics;
+using KvStore.Platform;
+
+namespace KvStore.RocksDb;
+
+/// <summary>Which of the last 64 memory tables had a large value. Fewer than that can wait for their merge. For the writing thread.</summary>
+internal struct LargeValues
+{
+    /// <summary>Forty tables with smaller values cost a scan no more than six with etcd's largest.</summary>
+    private const int BytesMin = 256 << 10;
+
+    private ulong _tables;
+
+    public readonly int Tables => BitOperations.PopCount(_tables);
+
+    public void OnWritten(StoreBatch batch)
+    {
+        if (batch.Length < BytesMin)
+            return;
+        for (var records = batch.Read(); records.MoveNext();)
+        {
+            if (records.Value.Length >= BytesMin)
+                _tables |= 1;
+        }
+    }
+
+    public void OnNextTable() => _tables <<= 1;
+}
