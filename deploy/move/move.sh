@@ -83,8 +83,12 @@ switch() {
   local last
   if ! mirror_runs kvstore; then
     need_no_leases etcd
-    # An interrupted run may have stopped the mirror already. The comparison decides in any case.
-    if mirror_runs etcd; then catch_up etcd kvstore; fi
+    # An interrupted run may have stopped the mirror already. A comparison of all keys then decides.
+    if mirror_runs etcd; then
+      catch_up etcd kvstore
+    elif [ -n "${MOVE_PREFIX:-}" ]; then
+      die "no mirror runs from etcd, and MOVE_PREFIX would compare only a part; unset it, or begin again with an empty KvStore"
+    fi
     compare
     last=$(kvctl get any-key -w fields | sed -n 's/^"Revision" : //p')
     if mirror_runs etcd; then systemctl stop kvstore-mirror; fi
