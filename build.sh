@@ -28,7 +28,7 @@ usage() {
                                 needs Node.js, and installs chromium
 ./build.sh test-net8            pack the client, then build and run an application for .NET 8 with it
 ./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
-./build.sh lint                 check the shell scripts, the Ansible collection and the workflows; installs the checkers
+./build.sh lint                 check the shell scripts, the Ansible collection, the Helm chart and the workflows; installs the checkers
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
                                 `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
@@ -38,7 +38,7 @@ usage() {
                                 `bench archive` measures what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
                                 `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
-./build.sh package              make a release in artifacts/: archive, Debian package, image, NuGet packages, bill of materials
+./build.sh package              make a release in artifacts/: archive, Debian package, image, Helm chart, NuGet packages, bill of materials
 ./build.sh package arm64        on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;
                                 installs a cross compiler and qemu-user
 ./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
@@ -141,6 +141,7 @@ run_tests() {
   need_program jq "for the commands of the manual"
   command -v strace >/dev/null || install_packages "to kill commands halfway" strace || say "the tests that need strace are skipped"
   ! grep -qiF -- "${1:-}" <<<KvStore.Archive || need_minio
+  ! grep -qiF -- "${1:-}" <<<KvStore.Server || need_helm || say "the tests of the Helm chart are skipped: install helm or micromamba"
   [ -z "${KVSTORE_KUBERNETES:-}" ] || need_kubernetes
   export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_ETCD_OLD_DIR="$CACHE/etcd-old/usr/bin" KVSTORE_PROMTOOL_DIR="$CACHE/prometheus/usr/bin"
   if [ -n "${1:-}" ]; then
@@ -181,6 +182,7 @@ test_machines() {
   need_program strace "to kill commands halfway"
   [[ "$classes" != *Kubernetes* ]] || need_kubernetes
   [[ "$classes" != *Kubeadm* ]] || { need_kubernetes && need_linker && tests/machines/kubeadm/nodes.sh prepare; } || say "the tests of kubeadm will fail"
+  [[ "$classes" != *Helm* ]] || { need_helm && need_coredns; } || say "the test of the Helm chart will fail"
   [[ "$classes" != *ImageTests* && "$classes" != *Compose* ]] || { command -v podman-compose >/dev/null && [ -e /usr/lib/cni/dnsname ]; } ||
     install_packages "to test the Compose file" podman-compose golang-github-containernetworking-plugin-dnsname aardvark-dns || say "the test of Compose will fail"
   package
@@ -233,9 +235,19 @@ lint() {
     die "install ansible-lint, flake8 and mypy, then run this command again"
   eng/lint-ansible.sh || die "the Ansible collection has the faults above"
   say "the Ansible collection has passed its checks"
+  lint_chart
   need_actionlint || { say "the workflows were not checked: install actionlint or micromamba"; return; }
   actionlint .github/workflows/*.yml || die "actionlint found the faults above"
   say "actionlint found no fault in the workflows"
+}
+
+# With the defaults, and with every part switched on.
+lint_chart() {
+  need_helm || die "install helm or micromamba, then run this command again"
+  helm lint --quiet --strict deploy/helm/kvstore && helm lint --quiet --strict deploy/helm/kvstore --values tests/helm-values.yaml ||
+    die "helm found the faults above"
+  deploy/helm/make-manifests.sh --check
+  say "helm found no fault in the chart"
 }
 
 # The second build puts the new table into the decoder.

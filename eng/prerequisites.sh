@@ -149,6 +149,18 @@ need_minio() {
 }
 
 # Debian has no package of it; conda-forge has. Fails if it cannot be had.
+need_helm() {
+  PATH=$CACHE/helm/bin:$PATH
+  [ ! -x "$CACHE/helm/bin/helm" ] || return 0
+  command -v micromamba >/dev/null 2>&1 || { command -v helm >/dev/null 2>&1; return; }
+  say "fetching Helm for the chart"
+  micromamba create -y -q -p "$CACHE/helm" -c conda-forge kubernetes-helm=4 >/dev/null
+}
+
+# The cluster's DNS for the test of the chart.
+need_coredns() { [ -x "$CACHE/coredns/bin/coredns" ] || micromamba create -y -q -p "$CACHE/coredns" -c conda-forge coredns >/dev/null; }
+
+# Debian has no package of it; conda-forge has. Fails if it cannot be had.
 need_actionlint() {
   PATH=$PATH:$CACHE/actionlint/bin
   command -v actionlint >/dev/null 2>&1 && return

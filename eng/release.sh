@@ -42,6 +42,7 @@ package() {
   local folder="$CACHE/artifacts" kinds=(archive bill collection)
   [ "$(uname)" = Linux ] || die "a release is made on Linux; './build.sh pack' makes the NuGet packages on any system"
   if [ -e /etc/debian_version ]; then kinds+=(deb image); else say "leaving out the .deb and the images: make them on Debian or Ubuntu"; fi
+  if need_helm; then kinds+=(chart); else say "leaving out the Helm chart: install helm or micromamba"; fi
   local -x KVSTORE_VERSION=${KVSTORE_VERSION:-}
   begin_release
   publish

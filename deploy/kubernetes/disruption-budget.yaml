@@ -1,4 +1,5 @@
-# Two of three members are a majority, so Kubernetes may stop only one at a time.
+# Made from deploy/helm by make-manifests.sh. Edit your own copy as you like; for the project, change the chart.
+# A majority of the members must stay up, so Kubernetes may stop only one at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

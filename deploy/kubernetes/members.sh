@@ -1,23 +1,27 @@
 #!/usr/bin/env bash
-# Changes the members of the StatefulSet kvstore in kubectl's current namespace (docs/operations/KUBERNETES.md). If it is interrupted, run it again.
+# Changes the members of a StatefulSet in kubectl's current namespace (docs/operations/KUBERNETES.md). If it is interrupted, run it again.
 set -euo pipefail
 
 usage() {
   cat >&2 <<'TXT'
 members.sh record          note that the cluster exists, so that pods with empty volumes never start a new one
 members.sh rejoin POD      delete the volume of a broken member, and add the pod as a new member
-members.sh scale N         add or remove members, one at a time, until there are N (3 to 9)
+members.sh scale N         add or remove members, one at a time, until there are N (3 to 9; with Helm, 1 to 9)
 members.sh restore FILE    stop all members, and start them with the data of a snapshot
+
+Set STATEFULSET if its name is not kvstore.
 TXT
   exit 2
 }
 
-readonly FOUNDERS=3 VOLUME=/var/lib/kvstore
+readonly SET=${STATEFULSET:-kvstore} VOLUME=/var/lib/kvstore
 readonly CHANGE_SECONDS=60 START_SECONDS=600
+# The members that the pod template lists. The ConfigMap $SET-members has the others.
+founders=3
 
 say() { printf 'members.sh: %s\n' "$*" >&2; }
 die() { say "$@"; exit 1; }
-field() { kubectl get statefulset kvstore -o "jsonpath={$1}"; }
+field() { kubectl get statefulset "$SET" -o "jsonpath={$1}"; }
 
 # Repeats a command for $1 seconds at most, until it succeeds.
 retry() {
@@ -30,17 +34,17 @@ retry() {
 
 # ---- members, by the number of their pod --------------------------------------------------------------------------------
 
-url() { echo "https://kvstore-$1.kvstore-peers.$namespace.svc:2380"; }
+url() { echo "https://$SET-$1.$SET-peers.$namespace.svc:2380"; }
 # A linearizable read. `endpoint health` would also fail because of the alarm NOSPACE.
-is_healthy() { kubectl exec "kvstore-$1" -- kvctl get health >/dev/null 2>&1; }
-kvctl() { kubectl exec "kvstore-$contact" -- kvctl "$@"; }
+is_healthy() { kubectl exec "$SET-$1" -- kvctl get health >/dev/null 2>&1; }
+kvctl() { kubectl exec "$SET-$contact" -- kvctl "$@"; }
 listed() { kvctl member list | awk -F ', ' -v url="$(url "$1")" '$4 == url'; }
 is_voting() { [[ "$(listed "$1")" = *', started, '*', false' ]] && is_healthy "$1"; }
 
 # Prints ",name=URL" for the members from $1 up to, but without, $2.
 entries() {
   local n
-  for ((n = $1; n < $2; n++)); do printf ',kvstore-%s=%s' "$n" "$(url "$n")"; done
+  for ((n = $1; n < $2; n++)); do printf ',%s=%s' "$SET-$n" "$(url "$n")"; done
 }
 
 # Chooses the pod that kvctl runs in, among the first $1.
@@ -55,8 +59,8 @@ record_size() {
   kubectl apply -f - >/dev/null <<YAML
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: kvstore-members, labels: {app.kubernetes.io/name: kvstore}}
-data: {ETCD_INITIAL_CLUSTER_STATE: existing, FURTHER_MEMBERS: "$(entries $FOUNDERS "$size")"}
+metadata: {name: $SET-members, labels: {app.kubernetes.io/name: $SET}}
+data: {ETCD_INITIAL_CLUSTER_STATE: existing, FURTHER_MEMBERS: "$(entries "$founders" "$size")"}
 YAML
 }
 
@@ -64,7 +68,7 @@ YAML
 add_member() {
   local member
   member=$(listed "$1") || return
-  [ -n "$member" ] || kvctl member add "kvstore-$1" --learner --auto-promote --peer-urls "$(url "$1")"
+  [ -n "$member" ] || kvctl member add "$SET-$1" --learner --auto-promote --peer-urls "$(url "$1")"
 }
 
 remove_member() {
@@ -73,11 +77,11 @@ remove_member() {
   [ -z "$member" ] || kvctl member remove "${member%%,*}"
 }
 
-delete_volume() { kubectl delete --ignore-not-found "persistentvolumeclaim/data-kvstore-$1" "pod/kvstore-$1"; }
-set_replicas() { kubectl scale statefulset kvstore --replicas "$1" >/dev/null; }
+delete_volume() { kubectl delete --ignore-not-found "persistentvolumeclaim/data-$SET-$1" "pod/$SET-$1"; }
+set_replicas() { kubectl scale statefulset "$SET" --replicas "$1" >/dev/null; }
 
 wait_until_voting() {
-  say "waiting until kvstore-$1 votes; 'kubectl logs kvstore-$1' shows what it does"
+  say "waiting until $SET-$1 votes; 'kubectl logs $SET-$1' shows what it does"
   retry $START_SECONDS is_voting "$1"
 }
 
@@ -86,13 +90,13 @@ wait_until_voting() {
 record() {
   local n
   find_contact "$size"
-  for ((n = 0; n < FOUNDERS; n++)); do retry $CHANGE_SECONDS is_voting $n; done
+  for ((n = 0; n < size; n++)); do retry $CHANGE_SECONDS is_voting $n; done
   record_size "$size"
 }
 
 rejoin() {
-  local n=${1#kvstore-}
-  [[ "$1" =~ ^kvstore-[0-8]$ ]] && [ "$n" -lt "$size" ] || die "'$1' is not a member; give one of kvstore-0 to kvstore-$((size - 1))"
+  local n=${1#"$SET"-}
+  [[ "$1" =~ ^"$SET"-[0-8]$ ]] && [ "$n" -lt "$size" ] || die "'$1' is not a member; give one of $SET-0 to $SET-$((size - 1))"
   find_contact "$size"
   ! is_healthy "$n" || die "$1 is healthy, so its volume stays"
   record_size "$size"
@@ -105,7 +109,7 @@ rejoin() {
 
 scale() {
   local n
-  [[ "$1" =~ ^[3-9]$ ]] || die "the number of members is 3 to 9, not '$1'"
+  [[ "$1" =~ ^[1-9]$ ]] && [ "$1" -ge "$founders" ] || die "the number of members is $founders to 9, not '$1'"
   find_contact "$1"
   for ((n = size - 1; n >= $1; n--)); do
     retry $CHANGE_SECONDS remove_member $n
@@ -127,14 +131,15 @@ open_volume() {
   kubectl apply -f - <<YAML
 apiVersion: v1
 kind: Pod
-metadata: {name: kvstore-restore-$1, labels: {app.kubernetes.io/name: kvstore-restore}}
+metadata: {name: $SET-restore-$1, labels: {app.kubernetes.io/name: $SET-restore}}
 spec:
   terminationGracePeriodSeconds: 1
   automountServiceAccountToken: false
   securityContext: $(field .spec.template.spec.securityContext)
   tolerations: $(field .spec.template.spec.tolerations)
+  nodeSelector: $(field .spec.template.spec.nodeSelector)
   imagePullSecrets: $(field .spec.template.spec.imagePullSecrets)
-  volumes: [{name: data, persistentVolumeClaim: {claimName: data-kvstore-$1}}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data-$SET-$1}}]
   containers:
     - name: restore
       image: $(field '.spec.template.spec.containers[0].image')
@@ -143,10 +148,10 @@ spec:
       securityContext: $(field '.spec.template.spec.containers[0].securityContext')
       volumeMounts: [{name: data, mountPath: $VOLUME}]
 YAML
-  kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/kvstore-restore-$1"
+  kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/$SET-restore-$1"
 }
 
-close_volumes() { kubectl delete pods -l app.kubernetes.io/name=kvstore-restore; }
+close_volumes() { kubectl delete pods -l "app.kubernetes.io/name=$SET-restore"; }
 
 # The old data is moved only when every volume has the new data. After a failure before that, the old cluster starts again.
 restore() {
@@ -155,23 +160,23 @@ restore() {
   [[ "$revision" =~ ^[1-9][0-9]*$ ]] || die "REVISION is a number above 0, not '$revision'"
   [ -f "$1" ] && [ -r "$1" ] || die "cannot read the file '$1'"
   for ((n = 0; n < size; n++)); do
-    kubectl get "persistentvolumeclaim/data-kvstore-$n" >/dev/null || die "delete the pod kvstore-$n, so that it gets a new volume"
+    kubectl get "persistentvolumeclaim/data-$SET-$n" >/dev/null || die "delete the pod $SET-$n, so that it gets a new volume"
   done
   now=$(date -u +%Y%m%dT%H%M%SZ) cluster=$(entries 0 "$size") replicas=$(field .spec.replicas)
   trap 'close_volumes; set_replicas "$replicas"; say "the restore failed; the data is unchanged"' EXIT
   set_replicas 0
-  kubectl delete pods -l app.kubernetes.io/name=kvstore --ignore-not-found
+  kubectl delete pods -l "app.kubernetes.io/name=$SET" --ignore-not-found
   for ((n = 0; n < size; n++)); do
     open_volume $n
-    kubectl exec -i "kvstore-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
+    kubectl exec -i "$SET-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
       status=\$(kvctl snapshot status restore.db -w simple); status=\${status#*, }; bump=\$(($revision - \${status%%,*}))
       [ \$bump -gt 0 ] || { echo 'the revision of the file is ahead of the clock; correct the clock, or set REVISION' >&2; exit 1; }
-      kvctl snapshot restore restore.db --data-dir restored --name kvstore-$n --initial-advertise-peer-urls $(url $n) \
+      kvctl snapshot restore restore.db --data-dir restored --name $SET-$n --initial-advertise-peer-urls $(url $n) \
         --initial-cluster ${cluster#,} --initial-cluster-token restored-$now --bump-revision \$bump --mark-compacted" <"$1"
   done
   trap 'say "the restore is incomplete, and the members are stopped; run it again"' EXIT
   for ((n = 0; n < size; n++)); do
-    kubectl exec "kvstore-restore-$n" -- sh -ec "cd $VOLUME; [ ! -e data ] || mv data data-before-$now; mv restored data"
+    kubectl exec "$SET-restore-$n" -- sh -ec "cd $VOLUME; [ ! -e data ] || mv data data-before-$now; mv restored data"
   done
   close_volumes
   record_size "$size"
@@ -183,9 +188,12 @@ restore() {
 
 [[ "$#:${1-}" =~ ^(1:record|2:(rejoin|scale|restore))$ ]] || usage
 namespace=$(field .metadata.namespace)
-further=$(kubectl get configmap kvstore-members --ignore-not-found -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
-size=$((FOUNDERS + ${#further}))
-[ "$(field .spec.replicas)" -le $size ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
+commas=$(field '.spec.template.spec.containers[0].env[?(@.name=="ETCD_INITIAL_CLUSTER")].value' | tr -cd ,)
+# As for the pods, the record overrides the settings.
+record=$(kubectl get configmap "$SET-members" --ignore-not-found -o name)
+further=$(kubectl get "${record:-configmap/$SET-settings}" -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
+founders=$((1 + ${#commas})) && size=$((founders + ${#further}))
+[ "$(field .spec.replicas)" -le "$size" ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
 case $1 in
   record) record ;;
   rejoin) rejoin "$2" ;;

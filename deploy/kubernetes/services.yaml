@@ -1,3 +1,4 @@
+# Made from deploy/helm by make-manifests.sh. Edit your own copy as you like; for the project, change the chart.
 # Gives each member a name (kvstore-0.kvstore-peers…), also before it is ready, because members must find each other to become ready.
 apiVersion: v1
 kind: Service

@@ -1,3 +1,4 @@
+# Made from deploy/helm by make-manifests.sh. Edit your own copy as you like; for the project, change the chart.
 # Three members with TLS. docs/operations/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -38,7 +39,6 @@ spec:
       containers:
         - name: kvstore
           image: localhost/kvstore:latest
-          # With the default for `latest`, a node would not use an image that was loaded into it.
           imagePullPolicy: IfNotPresent
           envFrom:
             - configMapRef: {name: kvstore-settings}
@@ -94,8 +94,11 @@ spec:
             timeoutSeconds: 5
           resources:
             # Three members fit on one small node. For production, request a whole processor and as much memory as the limit.
-            requests: {cpu: 200m, memory: 256Mi}
-            limits: {memory: 4Gi}
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: 200m
+              memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -109,9 +112,9 @@ spec:
         - name: tmp
           emptyDir: {}
         - name: server-certs
-          secret: {secretName: kvstore-server, defaultMode: 0440}
+          secret: {secretName: "kvstore-server", defaultMode: 0440}
         - name: client-certs
-          secret: {secretName: kvstore-client, defaultMode: 0440}
+          secret: {secretName: "kvstore-client", defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

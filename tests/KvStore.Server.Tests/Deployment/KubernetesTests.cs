@@ -34,6 +34,24 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         Documents("services.yaml").Select(service => service["metadata"]["name"].ToString()).Should().Contain(StatefulSet()["spec"]["serviceName"].ToString());
     }
 
+    /// <summary>Kubernetes refuses a change of these, so `kubectl apply` would fail on a cluster of an earlier release.</summary>
+    [Fact]
+    public void ImmutableFields_AreTheReleasedOnes()
+    {
+        var released = new YamlStream();
+        released.Load(new StringReader("""
+            serviceName: kvstore-peers
+            podManagementPolicy: Parallel
+            selector: {matchLabels: {app.kubernetes.io/name: kvstore}}
+            volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}]
+            """));
+        ((YamlMappingNode)StatefulSet()["spec"]).Where(field => field.Key.ToString() is not ("replicas" or "template" or "updateStrategy"))
+            .Select(field => field.ToString()).Should().Equal(((YamlMappingNode)released.Documents[0].RootNode).Select(field => field.ToString()));
+        StatefulSet()["metadata"]["name"].ToString().Should().Be("kvstore");
+        Documents("services.yaml").Select(service => $"{service["metadata"]["name"]} {((YamlMappingNode)service["spec"]).Children.ContainsKey("clusterIP")}")
+            .Should().Equal("kvstore-peers True", "kvstore False");
+    }
+
     /// <summary>The whole environment of pod 1, as the kubelet puts it together, makes the options of that member.</summary>
     [Fact]
     public async Task Environment_MakesTheMembersOptions()

@@ -24,17 +24,18 @@ public sealed partial class PastedBlockTests
 
     [Theory]
     [InlineData(Kubernetes)]
+    [InlineData("docs/operations/HELM.md")]
     [InlineData("docs/INSTALL.md")]
     public async Task EveryBlock_WhenACommandFails_StopsAndFails(string page)
     {
         foreach (var block in BlocksOf(page).SelectMany(blocks => blocks))
         {
-            var whole = await RunAsync(block, "VERSION=1 FAILING=0");
+            var whole = await RunAsync(block, "VERSION=1 REVISION=1 FAILING=0");
             whole.ExitCode.Should().Be(0, block);
             whole.Calls.Should().NotBeEmpty(block);
             for (var failing = 1; failing <= whole.Calls.Length; failing++)
             {
-                var cut = await RunAsync(block, $"VERSION=1 FAILING={failing}");
+                var cut = await RunAsync(block, $"VERSION=1 REVISION=1 FAILING={failing}");
                 cut.Calls.Should().Equal(whole.Calls[..failing]);
                 cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
             }

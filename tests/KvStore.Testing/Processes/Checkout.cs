@@ -23,6 +23,10 @@ public static class Checkout
     /// <summary>A real server with S3's interface. It is missing on a machine without micromamba.</summary>
     public static string Minio => Path.Combine(Environment.GetEnvironmentVariable("KVSTORE_MINIO_DIR") ?? Path.Combine(Root, ".cache/minio/bin"), "minio");
 
+    /// <summary>The one that build.sh has fetched, or else the machine's. Null if there is none.</summary>
+    public static string? Helm => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Prepend(Path.Combine(Root, ".cache/helm/bin"))
+        .Select(static folder => Path.Combine(folder, "helm")).FirstOrDefault(File.Exists);
+
     private static string Peer(string variable, string folder, string name)
     {
         var path = Path.Combine(Environment.GetEnvironmentVariable(variable) ?? Path.Combine(Root, folder), name);

@@ -27,11 +27,11 @@ internal sealed class Node(int number) : IAsyncDisposable
 
     public static string Block(string name) => Blocks[name];
 
-    /// <summary>Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own.</summary>
-    public async Task StartAsync(string hub)
+    /// <summary>Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The options are podman's.</summary>
+    public async Task StartAsync(string hub, params string[] options)
     {
-        await Host.RunAsync(Path.Combine(Scripts, "nodes.sh"), "start", Container, $"{number}", hub, Release.Mount,
-            $"--volume={Path.GetDirectoryName(Checkout.Etcd)}:/opt/etcd:ro");
+        await Host.RunAsync(Path.Combine(Scripts, "nodes.sh"), ["start", Container, $"{number}", hub, Release.Mount,
+            $"--volume={Path.GetDirectoryName(Checkout.Etcd)}:/opt/etcd:ro", .. options]);
         await ShellAsync($"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{Blocks["settings"]}BLOCK");
     }
 
@@ -80,6 +80,6 @@ internal sealed class Node(int number) : IAsyncDisposable
         await Podman.RemoveAsync(Container);
     }
 
-    private Task<ProcessResult> AttemptAsync(string commands) =>
+    public Task<ProcessResult> AttemptAsync(string commands) =>
         Podman.AttemptAsync("exec", "--workdir=/root", Container, "timeout", "540", "bash", "-euo", "pipefail", "-c", Session + commands);
 }

@@ -1,0 +1,82 @@
+{{/*
+The name of the objects, and the value of the label that selects them (ADR 0052). A Service allows no dot and no digit at the start, and the
+names of pods and jobs need room after it. members.sh uses NAME-restore. A name that had to be changed gets a hash, so that releases stay apart.
+*/}}
+{{- define "kvstore.name" -}}
+{{- $name := ternary .Release.Name (print .Release.Name "-kvstore") (contains "kvstore" .Release.Name) -}}
+{{- if and (regexMatch "^[a-z][-a-z0-9]{0,44}$" $name) (not (hasSuffix "-restore" $name)) -}}
+{{- $name -}}
+{{- else -}}
+kvstore-{{ .Release.Name | replace "." "-" | trunc 28 }}-{{ sha256sum .Release.Name | trunc 8 }}
+{{- end -}}
+{{- end -}}
+
+{{- define "kvstore.selector" -}}
+{app.kubernetes.io/name: {{ include "kvstore.name" . }}}
+{{- end -}}
+
+{{/* The label is that of the selector, so that one command finds all objects of a cluster. */}}
+{{- define "kvstore.labels" -}}
+{{- if .Values.plainManifests -}}
+{{- include "kvstore.selector" . -}}
+{{- else -}}
+{{- dict "app.kubernetes.io/name" (include "kvstore.name" .) "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/part-of" "kvstore" | toJson -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "kvstore.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{- define "kvstore.peersDomain" -}}
+{{ include "kvstore.name" . }}-peers.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{- define "kvstore.serverSecret" -}}
+{{ .Values.tls.serverSecret | default (print (include "kvstore.name" .) "-server") }}
+{{- end -}}
+
+{{- define "kvstore.clientSecret" -}}
+{{ .Values.tls.clientSecret | default (print (include "kvstore.name" .) "-client") }}
+{{- end -}}
+
+{{- define "kvstore.passwordSecret" -}}
+{{ .Values.auth.passwordSecret | default (print (include "kvstore.name" .) "-passwords") }}
+{{- end -}}
+
+{{/*
+The members that the pod template does not list, as members.sh writes them. The chart's template lists only the first, so that a new size
+restarts nobody. The plain manifests list three.
+*/}}
+{{- define "kvstore.furtherMembers" -}}
+{{- $name := include "kvstore.name" . -}}
+{{- range untilStep (ternary 3 1 (.Values.plainManifests | default false)) (int .Values.size) 1 -}}
+,{{ $name }}-{{ . }}=https://{{ $name }}-{{ . }}.{{ include "kvstore.peersDomain" $ }}:2380
+{{- end -}}
+{{- end -}}
+
+{{/*
+Without a cluster to read, each rendering makes new keys and passwords. Kubernetes must then refuse to replace the first ones.
+A list is empty only in that case: with a cluster, it has at least its kind.
+*/}}
+{{- define "kvstore.madeOnce" -}}
+{{- if not (lookup "v1" "Service" .Release.Namespace "") }}
+# Rendered without a cluster, so this can be applied only once. See "Argo CD and helm template" in HELM.md.
+immutable: true
+{{- end }}
+{{- end -}}
+
+{{/* The certificates that the chart or cert-manager makes, as JSON: for each Secret, the common name, host names and addresses. */}}
+{{- define "kvstore.certificates" -}}
+{{- $name := include "kvstore.name" . -}}
+{{- $peers := print "*." (include "kvstore.peersDomain" .) -}}
+{{- $service := print $name "." .Release.Namespace -}}
+{{- $names := list $peers (print $peers "." .Values.clusterDomain) $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) "localhost" -}}
+{{- /* No user can have this common name, so a member's certificate has no rights as a client. */ -}}
+{{- $server := dict "commonName" "KvStore member" "names" (concat $names .Values.tls.extraNames) "addresses" (prepend .Values.tls.extraAddresses "127.0.0.1") -}}
+{{- $all := dict (include "kvstore.serverSecret" .) $server (include "kvstore.clientSecret" .) (dict "commonName" "root") -}}
+{{- range keys .Values.auth.users -}}
+{{- $_ := set $all (print $name "-user-" .) (dict "commonName" .) -}}
+{{- end -}}
+{{- toJson $all -}}
+{{- end -}}

@@ -1,0 +1,63 @@
+{{- /* Makes no object. Refuses what the schema cannot, before anything is changed. `lookup` finds nothing under `helm template`. */ -}}
+{{- $name := include "kvstore.name" . -}}
+{{- $namespace := .Release.Namespace -}}
+
+{{- with .Values.tls -}}
+{{- $isGiven := eq .source "secret" -}}
+{{- if and $isGiven (not (and .serverSecret .clientSecret)) -}}
+{{- fail "tls.source is secret, so set tls.serverSecret and tls.clientSecret" -}}
+{{- else if and (not $isGiven) (or .serverSecret .clientSecret) -}}
+{{- fail "tls.serverSecret and tls.clientSecret need tls.source: secret" -}}
+{{- else if ne (eq .source "cert-manager") (ne .issuer.name "") -}}
+{{- fail "set tls.source: cert-manager and tls.issuer.name together" -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and .Values.auth.users (not .Values.auth.enabled) -}}
+{{- fail "auth.users needs auth.enabled: true; without it, every user could read and change all keys" -}}
+{{- else if hasKey .Values.auth.users "root" -}}
+{{- fail "remove root from auth.users: the chart makes it, with all rights" -}}
+{{- end -}}
+
+{{- with .Values.archive -}}
+{{- if ne (hasPrefix "file:" .url) (ne .claimName "") -}}
+{{- fail "set archive.url: file:///archive and archive.claimName together" -}}
+{{- end -}}
+{{- end -}}
+
+{{- with dig "limits" "memory" "" .Values.resources | toString -}}
+{{- if not (regexMatch "^((6[4-9]|[7-9][0-9])Mi|[1-9][0-9]{2,}Mi?|(0[.][1-9]|[1-9])[0-9.]*[GT]i?)$" .) -}}
+{{- fail (printf "resources.limits.memory is %s; write at least 64Mi, with a unit, such as 512Mi or 4Gi" .) -}}
+{{- end -}}
+{{- end -}}
+
+{{- $own := "^ETCD_(NAME|(DATA|WAL)_DIR|CONFIG_FILE|FORCE_NEW_CLUSTER|MEMORY_BYTES|INITIAL_CLUSTER.*|.*(LISTEN|ADVERTISE).*_URLS|ARCHIVE_(URL|RETENTION|KEY_FILE)|(PEER_)?((CERT|KEY|TRUSTED_CA)_FILE|CLIENT_CERT_AUTH))$" -}}
+{{- range keys .Values.settings -}}
+{{- if regexMatch $own . -}}
+{{- fail (printf "remove %s from settings: the chart decides it" .) -}}
+{{- end -}}
+{{- end -}}
+
+{{- $claims := 0 -}}
+{{- range until 9 -}}
+{{- if lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name .) -}}
+{{- $claims = add1 . -}}
+{{- end -}}
+{{- end -}}
+{{- $record := lookup "v1" "ConfigMap" $namespace (print $name "-members") -}}
+{{- $set := lookup "apps/v1" "StatefulSet" $namespace $name -}}
+{{- $further := dig "data" "FURTHER_MEMBERS" "" $record -}}
+{{- $members := ternary $claims (splitList "," $further | len) (empty $record) -}}
+{{- if and $record (gt (int $claims) 1) (not (hasPrefix (printf ",%s-1=" $name) $further)) -}}
+{{- fail (printf "the cluster %s was made with the plain manifests. Give the release another name, and move the data with a backup" $name) -}}
+{{- else if and $record (not $claims) (not $set) -}}
+{{- fail (printf "a cluster %s has existed here, and its volumes are gone. To start an empty one, run: kubectl -n %s delete configmap %s-members" $name $namespace $name) -}}
+{{- else if and $members (ne (int $members) (int .Values.size)) -}}
+{{- fail (printf "size is %d, but the cluster has %d members. Set size to %d; to change the members, run this first: STATEFULSET=%s members.sh scale %d" (int .Values.size) $members $members $name (int .Values.size)) -}}
+{{- end -}}
+
+{{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}
+{{- if ne . (include "kvstore.storage" $) -}}
+{{- fail (printf "the volumes are %s, and an upgrade cannot change that. See 'Larger volumes' in HELM.md" .) -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,80 @@
+# docs/operations/HELM.md explains these values.
+
+# The number of members: 1, 3, 5, 7 or 9. On a running cluster, run `members.sh scale` first.
+size: 3
+
+image:
+  repository: localhost/kvstore
+  # Empty: the chart's own release.
+  tag: ""
+  # With Kubernetes' default for `latest`, a node would not use an image that was loaded into it.
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# The volume of each member. Kubernetes does not let an upgrade change these.
+storage:
+  size: 20Gi
+  # Empty: the default storage class.
+  className: ""
+
+# Three members fit on one small node. For production, request a whole processor and as much memory as the limit.
+resources:
+  requests: {cpu: 200m, memory: 256Mi}
+  limits: {memory: 4Gi}
+
+# Further flags of all members, as variables. For example: {ETCD_AUTO_COMPACTION_RETENTION: 1h}
+settings: {}
+
+tls:
+  # own: the chart makes a CA and keeps it. secret: you make two Secrets. cert-manager: an issuer makes them.
+  source: own
+  # For `secret`: Secrets with tls.crt, tls.key and ca.crt. The client's is for kvctl in the pods.
+  serverSecret: ""
+  clientSecret: ""
+  # For `cert-manager`: an issuer that also writes ca.crt, such as one of the type CA.
+  issuer: {name: "", kind: Issuer, group: cert-manager.io}
+  # For `own` and `cert-manager`: further names and addresses in the members' certificate.
+  extraNames: []
+  extraAddresses: []
+
+auth:
+  # Switches authentication on. Setting it back to false does not switch it off.
+  enabled: false
+  # For each user, the prefixes of its keys, with read, write or readwrite. For example: {shop: {/shop/: readwrite, /config/: read}}
+  users: {}
+  # A Secret with a key for root and for each user. Empty: the chart makes the passwords and keeps them.
+  passwordSecret: ""
+
+archive:
+  # s3://bucket/prefix?region=… , or file:///archive with `claimName`. Empty: no archive.
+  url: ""
+  # Empty: the server's default.
+  retention: ""
+  # A Secret with the key `archive.key`, which encrypts the archive. Keep a copy outside of Kubernetes.
+  keySecret: ""
+  # A Secret whose keys become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
+  # A claim that all members can write to. It is mounted at /archive.
+  claimName: ""
+
+monitoring:
+  # These two need the Prometheus operator. The rules cover all clusters, so enable them in one release for each Prometheus.
+  serviceMonitor: false
+  rules: false
+  # A ConfigMap with the label grafana_dashboard.
+  dashboard: false
+  # Labels by which your Prometheus selects these objects.
+  labels: {}
+
+disruptionBudget:
+  enabled: true
+
+clusterDomain: cluster.local
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+# An existing account, for example one that gives the members their role for the archive.
+serviceAccountName: ""
+podAnnotations: {}

@@ -1,0 +1,147 @@
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using KvStore.Testing;
+using YamlDotNet.RepresentationModel;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.</summary>
+public sealed class HelmChartTests
+{
+    private static readonly string Everything = "--values=" + Path.Combine(Checkout.Root, "tests/helm-values.yaml");
+
+    private static string Helm
+    {
+        get
+        {
+            Assert.SkipWhen(Checkout.Helm is null, "helm is missing: './build.sh test' brings it if micromamba is installed");
+            return Checkout.Helm;
+        }
+    }
+
+    [Fact]
+    public async Task PlainManifests_AreThoseOfTheChart()
+    {
+        var path = $"PATH={Path.GetDirectoryName(Helm)}:{Environment.GetEnvironmentVariable("PATH")}";
+        (await ChildProcess.RunAsync("env", [path, Path.Combine(Checkout.Root, "deploy/helm/make-manifests.sh"), "--check"])).Should().Be(new ProcessResult(0, "", ""));
+    }
+
+    [Fact]
+    public async Task Values_ArriveAsTheyAreWritten_InEveryPart()
+    {
+        var objects = await RenderAsync("kvstore", Everything);
+        var settings = Flags(objects["StatefulSet/kvstore"]);
+        settings.Should().Contain(new Dictionary<string, string>
+        {
+            ["ETCD_QUOTA_BACKEND_BYTES"] = "8589934592",
+            ["ETCD_ENABLE_PPROF"] = "false",
+            ["ETCD_CORS"] = "a: {{ .Release.Name }} # \"$$(NAMESPACE)\"\n---\nkind: Pod",
+            ["ETCD_ARCHIVE_URL"] = "s3://bucket/a?region=x&endpoint=https://s3.example",
+            ["ETCD_ARCHIVE_RETENTION"] = "0",
+            ["ETCD_ARCHIVE_KEY_FILE"] = "/keys/archive.key",
+        });
+        settings.Keys.Should().OnlyContain(static name => IsFlag(name));
+        Flags(objects["Job/kvstore-before-upgrade"]).Should().Contain(settings);
+        objects["ConfigMap/kvstore-settings"]["data"]["FURTHER_MEMBERS"].ToString().Split(',')
+            .Should().HaveCount(5).And.EndWith("kvstore-4=https://kvstore-4.kvstore-peers.prod.svc:2380");
+
+        var members = objects["StatefulSet/kvstore"]["spec"]["template"]["spec"]["containers"][0];
+        (members["image"].ToString(), members["envFrom"][2]["secretRef"]["name"].ToString()).Should().Be(("registry.example/kvstore:1.10", "s3"));
+        Texts(objects["Job/kvstore-start"]["spec"]["template"]["spec"]["containers"][0]["command"])
+            .Should().EndWith(["2", "read", "- $$(KVCTL_KEY) $$$$ '\"; é\n#", "readwrite", "/shop/"]);
+
+        objects.Keys.Where(static key => key.StartsWith("Secret/", StringComparison.Ordinal)).Should().Equal("Secret/kvstore-passwords");
+        Texts(objects["Certificate/kvstore-server"]["spec"]["dnsNames"]).Should().Contain(["*.kvstore-peers.prod.svc.cluster.local", "kvstore.prod.svc", "store.example"]);
+        Texts(objects["Certificate/kvstore-user-007"]["spec"]["usages"]).Should().NotContain("server auth");
+        objects["PrometheusRule/kvstore"]["spec"].ToString().Should().Be(Documents(Shipped("alerts.yml")).Single().ToString());
+        objects["ConfigMap/kvstore-dashboard"]["data"]["kvstore.json"].ToString().Should().Be(Shipped("dashboard.json"));
+        objects["ServiceMonitor/kvstore"]["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"]
+            .Should().Be(objects["Service/kvstore-peers"]["metadata"]["labels"]["app.kubernetes.io/name"]);
+    }
+
+    [Fact]
+    public async Task OwnCertificates_HaveTheNameOfThePeerPort_OnlyForMembers()
+    {
+        var objects = await RenderAsync("kvstore", "--set=tls.extraAddresses={10.0.0.9}");
+        X509Certificate2 Certificate(string secret) =>
+            X509Certificate2.CreateFromPem(Encoding.ASCII.GetString(Convert.FromBase64String(objects["Secret/" + secret]["data"]["tls.crt"].ToString())));
+        using X509Certificate2 server = Certificate("kvstore-server"), client = Certificate("kvstore-client");
+        var allowed = Flags(objects["StatefulSet/kvstore"])["ETCD_PEER_CERT_ALLOWED_HOSTNAME"];
+        (server.MatchesHostname(allowed), server.MatchesHostname("10.0.0.9"), client.MatchesHostname(allowed), client.Subject).Should().Be((true, true, false, "CN=root"));
+    }
+
+    [Fact]
+    public async Task Secrets_RenderedWithoutACluster_CannotBeReplaced() =>
+        (await RenderAsync("kvstore", "--set=auth.enabled=true,auth.users.shop.a=read")).Values.Where(static made => made["kind"].ToString() == "Secret")
+            .Should().HaveCount(5).And.AllSatisfy(static secret => secret["immutable"].ToString().Should().Be("true"));
+
+    [Fact]
+    public async Task Releases_WithLongOrOddNames_HaveValidNamesAndSelectorsOfTheirOwn()
+    {
+        string[] releases = ["a", "1", "a.b", "a-b", "kvstore-restore", new string('x', 52) + "1", new string('x', 52) + "2"];
+        var sets = new List<string>();
+        foreach (var release in releases)
+        {
+            var objects = await RenderAsync(release, "--set=tls.source=cert-manager,tls.issuer.name=ca");
+            objects.Keys.Select(static key => key.Split('/')[1]).Should().AllSatisfy(static name => name.Should().MatchRegex("^[a-z][-a-z0-9]{0,61}[a-z0-9]$"));
+            var set = objects.Single(static pair => pair.Key.StartsWith("StatefulSet/", StringComparison.Ordinal)).Value;
+            // Kubernetes puts the name with a hash of 11 characters into a label.
+            set["metadata"]["name"].ToString().Length.Should().BeLessThanOrEqualTo(52);
+            sets.Add(set["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"].ToString());
+        }
+
+        sets.Should().OnlyHaveUniqueItems().And.NotContain(["kvstore", "kvstore-restore"]);
+    }
+
+    [Theory]
+    [InlineData("size=4", "size")]
+    [InlineData("replicas=5", "replicas")]
+    [InlineData("storage.size=20", "size")]
+    [InlineData("resources.limits.memory=4096m", "at least 64Mi")]
+    [InlineData("resources.limits.memory=63Mi", "at least 64Mi")]
+    [InlineData("auth.enabled=true,auth.users.shop.a=all", "readwrite")]
+    [InlineData("auth.users.shop.a=read", "needs auth.enabled")]
+    [InlineData("auth.enabled=true,auth.users.root.a=read", "remove root")]
+    [InlineData("tls.source=secret", "set tls.serverSecret")]
+    [InlineData("tls.serverSecret=mine", "need tls.source: secret")]
+    [InlineData("tls.source=cert-manager", "tls.issuer.name")]
+    [InlineData("archive.url=file:///archive", "archive.claimName")]
+    [InlineData("settings.ETCD_DATA_DIR=/tmp", "remove ETCD_DATA_DIR")]
+    [InlineData("settings.ETCD_INITIAL_CLUSTER_STATE=new", "remove ETCD_INITIAL_CLUSTER_STATE")]
+    public async Task WrongValue_IsRefused(string value, string reason)
+    {
+        var result = await TemplateAsync("kvstore", "--set=" + value);
+        (result.ExitCode, result.Output).Should().Be((1, ""));
+        result.Errors.Should().Contain(reason);
+    }
+
+    /// <summary>The server's variables that a pod template gives as text.</summary>
+    private static Dictionary<string, string> Flags(YamlNode owner) =>
+        ((YamlSequenceNode)owner["spec"]["template"]["spec"]["containers"][0]["env"]).Cast<YamlMappingNode>()
+            .Where(static variable => variable["name"].ToString().StartsWith("ETCD_", StringComparison.Ordinal) && variable.Children.ContainsKey("value"))
+            .ToDictionary(static variable => variable["name"].ToString(), static variable => variable["value"].ToString());
+
+    private static bool IsFlag(string variable) => ServerOptions.Flags.Find(variable["ETCD_".Length..].ToLowerInvariant().Replace('_', '-')) is not null;
+
+    private static string Shipped(string file) => File.ReadAllText(Path.Combine(Checkout.Root, "deploy/monitoring", file));
+
+    private static IEnumerable<string> Texts(YamlNode list) => ((YamlSequenceNode)list).Select(static item => item.ToString());
+
+    private static Task<ProcessResult> TemplateAsync(string release, string values) =>
+        ChildProcess.RunAsync(Helm, ["template", release, Path.Combine(Checkout.Root, "deploy/helm/kvstore"), "--namespace=prod", values]);
+
+    /// <summary>The objects by kind and name.</summary>
+    private static async Task<Dictionary<string, YamlMappingNode>> RenderAsync(string release, string values)
+    {
+        var result = await TemplateAsync(release, values);
+        result.ExitCode.Should().Be(0, result.Errors);
+        return Documents(result.Output).ToDictionary(static document => $"{document["kind"]}/{document["metadata"]["name"]}");
+    }
+
+    private static IEnumerable<YamlMappingNode> Documents(string text)
+    {
+        var stream = new YamlStream();
+        stream.Load(new StringReader(text));
+        return stream.Documents.Select(static document => document.RootNode).OfType<YamlMappingNode>();
+    }
+}
