@@ -39,7 +39,8 @@ public sealed class MemoryBudgetTests
     {
         var budget = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true, HasArchive = hasArchive };
         var store = budget.Store(new BlockCache(0));
-        (store.WaitingTablesMax, store.BuffersScans, budget.Limit(new NodeOptions(), new EntryLimits()).StoreCopiesMax)
+        var node = budget.Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits());
+        (store.WaitingTablesMax, store.BuffersScans, node.StoreCopiesMax)
             .Should().Be((tables, buffersScans, copies));
     }
 
