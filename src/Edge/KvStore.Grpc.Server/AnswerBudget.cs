@@ -264,11 +264,12 @@ internal static class AnswerTurns
     /// <summary>A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their progress is seen.</summary>
     private static readonly TimeSpan QuickTurn = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The size of the next turn, after one of <paramref name="bytes"/> took so long.</summary>
-    public static int Next(int bytes, TimeSpan took, int answerBytes) =>
-        took > QuickTurn || bytes > answerBytes / TurnsMin ? Bytes
-        : 2 * bytes <= Math.Min(BytesMax, answerBytes / TurnsMin) ? 2 * bytes
-        : bytes;
+    /// <summary>The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.</summary>
+    public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
+    {
+        var bytesMax = answer is PiecewiseAnswer ? PiecewiseAnswer.TurnBytesMax : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
+        return took > QuickTurn || bytes > bytesMax ? Bytes : 2 * bytes <= bytesMax ? 2 * bytes : bytes;
+    }
 
     /// <param name="reader">The connection's writer.</param>
     /// <param name="body">The whole body.</param>

@@ -49,6 +49,9 @@ public sealed class EncodedRequest
 /// <summary>An answer that is too large for memory. The <see cref="EncodedAnswer.RestBytes"/> after its head are made while it is sent.</summary>
 public abstract class PiecewiseAnswer : EncodedAnswer
 {
+    /// <summary>So much is copied to the connection at once. Each turn waits for a thread, which takes milliseconds on a busy member.</summary>
+    public const int TurnBytesMax = 128 << 10;
+
     /// <summary>The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its message.</summary>
     protected internal abstract ValueTask<ReadOnlyMemory<byte>> NextAsync();
 }

@@ -11,14 +11,22 @@ public sealed class LargeAnswerTests
 
     [Theory]
     [InlineData(32, 1, 2048, 64)]
-    [InlineData(128, 1, 100_000, 256)]
-    [InlineData(256, 1, 100_000, 256)]
+    [InlineData(128, 1, 4096, 256)]
+    [InlineData(256, 1, 4096, 256)]
     [InlineData(64, 1, 1000, 64)]
     [InlineData(32, 1, 100, 32)]
     [InlineData(256, 1, 100, 32)]
-    [InlineData(256, 500, 100_000, 32)]
+    [InlineData(256, 500, 4096, 32)]
     public void Turns_GrowOnlyForQuickClientsOfLargeAnswers(int turnKiB, int tookMs, int answerKiB, int nextKiB) =>
-        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), answerKiB * KiB).Should().Be(nextKiB * KiB);
+        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EncodedAnswer { Body = new byte[answerKiB * KiB] })
+            .Should().Be(nextKiB * KiB);
+
+    [Theory]
+    [InlineData(32, 1, 64)]
+    [InlineData(128, 1, 128)]
+    [InlineData(128, 500, 32)]
+    public void Turns_OfAnAnswerThatIsMadeWhileItIsSent_Grow(int turnKiB, int tookMs, int nextKiB) =>
+        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EmptyPieces()).Should().Be(nextKiB * KiB);
 
     [Fact]
     public async Task TlsRecords_AreSentTogether_AtTheFlush()
@@ -43,5 +51,10 @@ public sealed class LargeAnswerTests
             read.Buffer.ToArray().Should().Equal(written);
             pipe.Reader.AdvanceTo(read.Buffer.End);
         }
+    }
+
+    private sealed class EmptyPieces : PiecewiseAnswer
+    {
+        protected internal override ValueTask<ReadOnlyMemory<byte>> NextAsync() => default;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class LargeRange : PiecewiseAnswer
 
     public Revision Revision => _stream.HeaderRevision;
 
-    /// <summary>The size of the largest chunk.</summary>
+    /// <summary>The size of the largest chunk, and of its copy on the way to the client.</summary>
     public long HeldBytes { get; private init; }
 
     /// <summary>Null if the range is sorted or filtered, or has more than <paramref name="bytesMax"/>, or cannot be read any more.</summary>
@@ -34,7 +34,7 @@ internal sealed class LargeRange : PiecewiseAnswer
             return null;
         var stream = new RangeStream(range, ChunkBytes / 2);
         return stream.Measure(view, out var bytes, out var pairBytesMax) is null && bytes <= bytesMax
-            ? new LargeRange(stream, readChunk) { RestBytes = bytes, HeldBytes = ChunkBytes + pairBytesMax }
+            ? new LargeRange(stream, readChunk) { RestBytes = bytes, HeldBytes = ChunkBytes + pairBytesMax + TurnBytesMax }
             : null;
     }
 

@@ -266,7 +266,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             var time = call.Middleware.Options.Time;
             var offered = time.GetTimestamp();
             await FlushTurnAsync().ConfigureAwait(false);
-            _turnBytes = AnswerTurns.Next(_turnBytes, time.GetElapsedTime(offered), _last?.Body.Length ?? 0);
+            _turnBytes = AnswerTurns.Next(_turnBytes, time.GetElapsedTime(offered), _last);
             unflushed = 0;
         }
 
