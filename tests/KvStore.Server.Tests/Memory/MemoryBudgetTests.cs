@@ -45,6 +45,11 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void Start_WithMuchMemory_LoadsNoMoreOfTheLogThanRaftKeeps() =>
+        MemoryBudget.Of(0, containerBytes: null, machineBytes: 64L << 30).Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits())
+            .Wal.LoadedBytesMax.Should().Be(16 << 20);
+
+    [Fact]
     public void Archive_TakesItsBuffersFromTheWorkMemory()
     {
         var budget = MemoryBudget.Of(128 << 20, containerBytes: null, machineBytes: 1L << 30);

@@ -32,7 +32,7 @@ internal sealed record MemoryBudget
     /// <summary>True if the member writes an archive.</summary>
     public bool HasArchive { get; init; }
 
-    /// <summary>True if a few of the largest values are a large part of the budget. The store then gives up speed for memory.</summary>
+    /// <summary>True if a few of the largest values are a large part of the budget. The member then gives up speed for memory.</summary>
     public bool IsSmall => Bytes <= 256 * Mebi;
 
     /// <summary>For the store's cache of blocks.</summary>

@@ -18,12 +18,6 @@ internal static class MemoryShares
     /// <summary>With smaller tables, the syncs of each file would cost more than its data.</summary>
     private const long FirstTableBytes = 4 * Mebi;
 
-    /// <summary>Up to this budget, all keys can be deleted at once. For larger ones, that reserve would cost millions of keys.</summary>
-    private const long WholeDeletionBudgetMax = 256 * Mebi;
-
-    /// <summary>A fixed buffer limits what a connection receives in each round trip. Only small containers need that.</summary>
-    private const long FixedReceiveBufferBudgetMax = 256 * Mebi;
-
     public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache)
     {
         var store = new RocksStoreOptions
@@ -56,7 +50,12 @@ internal static class MemoryShares
             SnapshotSendsMax = budget.IsSmall ? 1 : node.SnapshotSendsMax,
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
             WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
-            Wal = node.Wal with { BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32), LoadedBytesMax = work / 3 },
+            Wal = node.Wal with
+            {
+                BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32),
+                // Raft would free more at once, and the collector would keep it until the heap has grown.
+                LoadedBytesMax = Math.Min(node.LoadedLogBytesMax, work / 3),
+            },
             Applier = node.Applier with { ResponseBytesMax = Math.Min(node.Applier.ResponseBytesMax, budget.ResponseBytes()) },
             Mvcc = node.Mvcc with { FrequentPairsMax = Part(node.Mvcc.FrequentPairsMax, work / 32 / 1024) },
             Watch = node.Watch with
@@ -87,7 +86,8 @@ internal static class MemoryShares
         {
             KeyBytesMax = budget.KeyBytes,
             DeletionBytesMax = budget.DeletionBytes(),
-            WholeDeletionBytesMax = budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
+            // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
+            WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
             Entries = entries,
             UnreservedResponseBytes = Part(int.MaxValue, budget.HeapBytes / 512),
             BuiltResponseBytesMax = budget.ResponseBytes(),
@@ -115,7 +115,8 @@ internal static class MemoryShares
     public static GrpcKestrelOptions Limit(this MemoryBudget budget, GrpcKestrelOptions clients) => clients with
     {
         StreamWindowBytes = (int)Math.Clamp(budget.Bytes / 4096, 64 << 10, clients.StreamWindowBytes),
-        ReceiveBufferBytes = budget is { IsLimited: true, Bytes: <= FixedReceiveBufferBudgetMax } ? 64 << 10 : null,
+        // A fixed buffer limits what a connection receives in each round trip. Only small containers need that.
+        ReceiveBufferBytes = budget is { IsLimited: true, IsSmall: true } ? 64 << 10 : null,
     };
 
     /// <summary>Connections also get most of what the keys do not use yet.</summary>
@@ -132,7 +133,7 @@ internal static class MemoryShares
 
     /// <summary>With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the reserve for all keys.</summary>
     private static long DeletionBytes(this MemoryBudget budget) =>
-        budget.Bytes <= WholeDeletionBudgetMax ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3;
+        budget.IsSmall ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3;
 
     /// <summary>Just below a power of two for the usual budgets, because buffers have such sizes.</summary>
     private static int ResponseBytes(this MemoryBudget budget) => Part(int.MaxValue, budget.HeapBytes / 10);
