@@ -65,6 +65,14 @@ class PlanTests(unittest.TestCase):
         with self.assertRaisesRegex(Failure, reason):
             self.plan(step, *hosts, **state)
 
+    def test_silent_machine_is_down_but_other_errors_end_the_playbook(self):
+        def machine(**survey):
+            return Site.of("m1", {"m1": {"kvstore_survey": survey}}).current.machine
+
+        self.assertIsNone(machine(unreachable=True))
+        self.assertIsNone(machine(failed=True, msg="Timeout (12s) waiting for privilege escalation prompt: "))
+        self.assertRaisesRegex(Failure, "the machine of m1 has failed", machine, failed=True, msg="Missing sudo password")
+
     def test_rolling_change_begins_with_the_member_that_it_left_down(self):
         plan = self.plan(rolling.plan_configure, host(1), host(2), host(3, unfinished=["configure"], has_settings=True), down=[3])
         self.assertEqual(plan["due"], ["m3", "m2", "m1"])
@@ -113,6 +121,10 @@ class PlanTests(unittest.TestCase):
     def test_machine_with_data_does_not_join(self):
         self.refuses("its machine has data", membership.plan_add, host(1), host(2), members=[1], kvstore_new="m2")
         self.refuses("has lost its data", membership.plan_add, host(1), host(2), bare(3), kvstore_new="m3")
+
+    def test_member_that_has_joined_since_the_survey_has_not_lost_its_data(self):
+        starting = host(3, has_data=False, is_running=True, is_ready=False)
+        self.assertEqual(self.plan(membership.plan_add, host(1), host(2), starting, kvstore_new="m3")["order"], ["m3"])
 
     def test_new_member_gets_the_release_and_the_restores_of_the_others(self):
         self.refuses("the members have 2", membership.plan_add, host(1, version="2"), bare(2), members=[1], kvstore_new="m2")

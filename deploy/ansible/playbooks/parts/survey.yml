@@ -18,13 +18,14 @@
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    # The plan decides whether it needs a machine that is down.
+    # The plan decides whether it needs a machine that is down, and fails for any other error.
     - name: Look at the machines
       kvstore.cluster.machine:
         step: survey
         settings: "{{ kvstore_settings | default({}) | to_json }}"
         etcd_service: "{{ kvstore_etcd_service | default('etcd') if kvstore_step == 'plan_takeover' else omit }}"
         timeout: "{{ kvstore_timeout | default(omit) }}"
+      ignore_errors: true
       ignore_unreachable: true
       # With the play's value, an unreachable machine would end the playbook although it is ignored.
       any_errors_fatal: false

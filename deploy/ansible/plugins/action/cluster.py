@@ -30,9 +30,6 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             hosts = task_vars["groups"]["kvstore"]
             if set(hosts) != {host for host in hosts if "kvstore_survey" in task_vars["hostvars"][host]}:
                 raise Failure("these playbooks need all hosts of the group kvstore; run them without --limit and --start-at-task")
-            for host in hosts:
-                if (survey := task_vars["hostvars"][host]["kvstore_survey"]).get("failed") and not survey.get("unreachable"):
-                    raise Failure(f"looking at the machine of {host} has failed; correct the error above")
             site = Site.of(task_vars["inventory_hostname"], {host: task_vars["hostvars"][host] for host in hosts})
             result = STEPS[self._task.args["step"]](site)
             return {"changed": site.has_changed, **(result or {})}

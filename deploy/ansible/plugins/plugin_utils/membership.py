@@ -42,7 +42,9 @@ def _check_newcomer(cluster: Cluster, host: Host) -> None:
     member = cluster.member_of(host)
     if member is None and host.has_data:
         raise Failure(f"{host.name} is no member, but its machine has data; run the playbook remove for it, which moves the data aside")
-    if member is not None and member.name and not host.has_data:
+    # A member that an interrupted run has started may have joined since the survey.
+    is_starting = host.found.is_running and not host.found.is_ready
+    if member is not None and member.name and not host.has_data and not is_starting:
         raise Failure(f"{host.name} is a member, but has lost its data; run the playbook replace for it")
 
 

@@ -53,6 +53,15 @@ class Host:
         return f"https://{host}:{port + port_offset}"
 
 
+def _machine_of(host: str, survey: Mapping[str, Any]) -> Machine | None:
+    # Ansible keeps its connections for the next run. If the machine has vanished since, it may report only that sudo is silent.
+    if survey.get("unreachable") or "waiting for privilege escalation prompt" in str(survey.get("msg")):
+        return None
+    if "machine" not in survey:
+        raise Failure(f"looking at the machine of {host} has failed; correct the error above")
+    return Machine(**survey["machine"])
+
+
 class Site:
     """Everything that a step may know. Paths are relative to the inventory's folder."""
 
@@ -67,9 +76,8 @@ class Site:
         hosts = []
         for name, variables in hostvars.items():
             address = str(variables.get("kvstore_address") or variables.get("ansible_host") or name)
-            found = variables["kvstore_survey"].get("machine")
             is_bare_ipv6 = re.fullmatch(r"[0-9a-fA-F]*(:[0-9a-fA-F]*){2,}", address)
-            hosts.append(Host(str(name), f"[{address}]" if is_bare_ipv6 else address, Machine(**found) if found else None))
+            hosts.append(Host(str(name), f"[{address}]" if is_bare_ipv6 else address, _machine_of(name, variables["kvstore_survey"])))
         return Site(current, hosts, hostvars[current])
 
     def text(self, name: str, default: str | None = None) -> str:
