@@ -53,7 +53,9 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     public async Task OpenAsync(Releases releases, params int[] servers)
     {
         _administrator = await Machine.StartAsync(Image, $"--volume={await releases.FolderAsync()}:/releases:ro");
-        await SetUpNetworkAsync(Administrator, "link add room type bridge", "address add 10.0.0.100/24 dev room", "link set room up");
+        // A bridge without a hardware address of its own takes that of a port, and changes it when servers come and go.
+        await SetUpNetworkAsync(
+            Administrator, "link add room address 02:00:00:00:00:64 type bridge", "address add 10.0.0.100/24 dev room", "link set room up");
         using var folder = new TestFolder();
         await Host.RunAsync(Path.Combine(Checkout.Root, "deploy/package/make-collection.sh"), "", Releases.OldVersion, folder.Path);
         await Administrator.CopyAsync(folder.Path, "/release");
@@ -82,10 +84,10 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         await server.ShellAsync($"mkdir ~admin/.ssh; echo '{_publicKey}' > ~admin/.ssh/authorized_keys");
     }
 
+    /// <summary>The server vanishes without closing its connections.</summary>
     public async Task LoseServerAsync(int number)
     {
-        // A shared connection to a machine that has vanished would hang for minutes.
-        await ShellAsync("for socket in .ansible/cp/*; do ssh -O exit -S $socket any || true; done");
+        await SetUpNetworkAsync(_servers[number], "link delete eth0");
         await _servers[number].DisposeAsync();
         _servers.Remove(number);
     }
