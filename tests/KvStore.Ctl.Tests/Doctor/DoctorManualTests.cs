@@ -17,16 +17,13 @@ public sealed class DoctorManualTests
         Regex.Matches(Read("docs/" + page[0]), "(?m)^#+ (.*)").Select(static heading => Regex.Replace(heading.Groups[1].Value.ToLowerInvariant(), "[^a-z0-9 -]", "").Replace(' ', '-'))
             .Should().Contain(page[1], page[0]));
 
-    /// <summary>
-    /// <see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the given findings.
-    /// ClientMemoryLow is planted only in metrics: a small member that is full of watches does not always serve its own.
-    /// </summary>
+    /// <summary><see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the given findings.</summary>
     [Fact]
-    public void EveryFindingButOne_IsPlantedInARealMember()
+    public void EveryFinding_IsPlantedInARealMember()
     {
         var tests = string.Concat(Directory.GetFiles(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/Doctor"), "*.cs").Select(File.ReadAllText));
         Regex.Matches(tests, """await UntilAsync\(\[(?:"(\w+)"(?:, )?)+\]""").SelectMany(static call => call.Groups[1].Captures.Select(static name => name.Value))
-            .Append("ClientMemoryLow").Distinct().Should().BeEquivalentTo(Ailment.All.Select(static ailment => ailment.Name));
+            .Distinct().Should().BeEquivalentTo(Ailment.All.Select(static ailment => ailment.Name));
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Platform.Linux;
@@ -41,6 +42,31 @@ public sealed class DoctorResourceTests : IDisposable
 
         (await UntilAsync(["FileDescriptorsLow"], member.Endpoint, Usual)).TextOf("FileDescriptorsLow").Should().MatchRegex(@"^single: 8\d % of the file descriptors");
         wires.ForEach(static wire => wire.Dispose());
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
+    /// <summary>Each round of watches takes about 3 % of the clients' memory, and is answered before the next. So room stays for doctor's own calls.</summary>
+    [Fact]
+    public async Task Watches_UseUpTheMemoryForClients()
+    {
+        const int RoundWatches = 40;
+        var (member, client) = await StartAsync(NewMember());
+        var watch = new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("key") } }.ToByteArray();
+        var wire = await Http2Wire.ConnectAsync(member.ClientPort);
+        _owned.Add(wire);
+        await wire.SendAsync(Http2Wire.Hello);
+        for (var opened = 0; new MetricsPage(await client.Maintenance.MetricsAsync()).Value("kvstore_memory_clients_ratio") <= 0.88; opened += RoundWatches)
+        {
+            var calls = Enumerable.Range(opened, RoundWatches).SelectMany(n => Http2Wire.Call((2 * n) + 1, "/etcdserverpb.Watch/Watch", watch, isLast: false));
+            await wire.SendAsync([.. calls]);
+            for (var n = 0; n < RoundWatches; n++)
+                await wire.UntilAsync(Http2Frame.Data);
+        }
+
+        var low = await UntilAsync(["ClientMemoryLow"], member.Endpoint, Usual);
+        low.TextOf("ClientMemoryLow").Should().MatchRegex(@"^single: clients use [89]\d % of their memory; at 100 % calls are refused\.$");
+        low.ExitCode.Should().Be(1);
+        wire.Dispose();
         await UntilAsync([], member.Endpoint, Usual);
     }
 
