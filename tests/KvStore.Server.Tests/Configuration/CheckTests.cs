@@ -91,6 +91,24 @@ public sealed class CheckTests : IDisposable
     }
 
     [Theory]
+    [InlineData("", true)]
+    [InlineData("ReadWritePaths=HERE/archive", false)]
+    [InlineData("ReadWritePaths=-HERE/\nReadWritePaths=/other", false)]
+    [InlineData(" ReadWritePaths = \"/with space\" \"HERE/archive\" ", false)]
+    [InlineData("ReadWritePaths=HERE/arch HERE/archive/below \"\" -", true)]
+    [InlineData("#ReadWritePaths=HERE", true)]
+    [InlineData("ReadWritePaths=HERE\nReadWritePaths= ", true)]
+    public void Archive_OutsideOfTheUnitsDirectories_IsAWarning_UnlessADropInAllowsIt(string lines, bool isWarned)
+    {
+        Directory.CreateDirectory(_folder.Combine("unit.d"));
+        File.WriteAllText(_folder.Combine("unit.d/override.conf"), $"[Service]\n{lines.Replace("HERE", _folder.Path, StringComparison.Ordinal)}\n");
+        var flags = ServerCommandLine.Read([$"--archive-url=file://{_folder.Path}/archive"]);
+        var report = new CheckReport();
+        new PlaceCheck(ServerOptionsReader.Read(Settings.Join(flags, new Dictionary<string, string>())), _folder.Combine("unit"), report).CheckOutputs();
+        string.Join('\n', report.Lines).Should().MatchRegex(isWarned ? "^warning: --archive-url: .*ReadWritePaths=$" : "^$");
+    }
+
+    [Theory]
     [InlineData("5k", 5000)]
     [InlineData("8GB", 8_000_000_000)]
     [InlineData("8GiB", 8L << 30)]

@@ -58,7 +58,7 @@ internal static class CheckCommand
         if (!isService)
             report.Try(() => DescriptorBudget.Of(report.Logger));
         report.Try(() => new AuthSetup(options, report.Logger, TimeProvider.System).Dispose());
-        var places = new PlaceCheck(options, isService, report);
+        var places = new PlaceCheck(options, isService ? ServiceUnit.OwnFile : null, report);
         var hasData = places.CheckData();
         places.CheckOutputs();
         places.CheckListeners();

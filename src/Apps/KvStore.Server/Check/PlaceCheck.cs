@@ -6,9 +6,9 @@ namespace KvStore.Server;
 
 /// <summary>Checks the directories, files and addresses of a member, which may be running.</summary>
 /// <param name="options">The member's settings.</param>
-/// <param name="isService">Whether the unit of deploy/systemd starts the member.</param>
+/// <param name="unitFile">The operator's file for the unit of deploy/systemd, which need not exist. Null unless that unit starts the member.</param>
 /// <param name="report">Gets the findings.</param>
-internal sealed class PlaceCheck(ServerOptions options, bool isService, CheckReport report)
+internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
     /// <summary>The unit creates these, and makes all other directories read-only.</summary>
     private static readonly string[] _ofUnit = ["/var/lib/kvstore", "/var/log/kvstore"];
@@ -112,10 +112,12 @@ internal sealed class PlaceCheck(ServerOptions options, bool isService, CheckRep
     private string? ProblemOf(string flag, string directory, bool isCreated)
     {
         var path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory));
-        var root = Array.Find(_ofUnit, root => (path + "/").StartsWith(root + "/", StringComparison.Ordinal));
-        if (isService && root is null)
+        bool Contains(string outer) => (path + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
+
+        var root = Array.Find(_ofUnit, Contains);
+        if (unitFile is not null && root is null && !ServiceUnit.WritablePaths(unitFile).Exists(Contains))
             report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, unless a drop-in file adds it to ReadWritePaths=");
-        if (isService && root is not null && !Directory.Exists(root) && (isCreated || path == root))
+        if (unitFile is not null && root is not null && !Directory.Exists(root) && (isCreated || path == root))
             return null;
         var existing = path;
         while (!Path.Exists(existing))
