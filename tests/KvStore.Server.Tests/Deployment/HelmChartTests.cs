@@ -8,6 +8,9 @@ namespace KvStore.Server.Tests;
 /// <summary>What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.</summary>
 public sealed class HelmChartTests
 {
+    /// <summary>Making keys is most of the time of a rendering.</summary>
+    private const string NoKeys = "tls.source=cert-manager,tls.issuer.name=ca";
+
     private static readonly string Everything = "--values=" + Path.Combine(Checkout.Root, "tests/helm-values.yaml");
 
     private static string Helm
@@ -70,6 +73,23 @@ public sealed class HelmChartTests
         (server.MatchesHostname(allowed), server.MatchesHostname("10.0.0.9"), client.MatchesHostname(allowed), client.Subject).Should().Be((true, true, false, "CN=root"));
     }
 
+    [Theory]
+    [InlineData("", "kvstore-0.kvstore-peers.prod.svc")]
+    [InlineData("member", null)]
+    public async Task PeerPort_KeepsItsAllowedHost_UnlessACommonNameTakesItsPlace(string commonName, string? host)
+    {
+        var objects = await RenderAsync("kvstore", $"--set={NoKeys},settings.ETCD_PEER_CERT_ALLOWED_CN={commonName}");
+        Flags(objects["StatefulSet/kvstore"]).GetValueOrDefault("ETCD_PEER_CERT_ALLOWED_HOSTNAME").Should().Be(host);
+    }
+
+    [Fact]
+    public async Task Requests_AtTheirLimitsInOtherUnits_AreAccepted()
+    {
+        const string Resources = "resources.limits.cpu=0.2,resources.requests.memory=1073741824,resources.limits.memory=1Gi";
+        var set = (await RenderAsync("kvstore", $"--set={NoKeys},{Resources}"))["StatefulSet/kvstore"];
+        set["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["cpu"].ToString().Should().Be("0.2");
+    }
+
     [Fact]
     public async Task Secrets_RenderedWithoutACluster_CannotBeReplaced() =>
         (await RenderAsync("kvstore", "--set=auth.enabled=true,auth.users.shop.a=read")).Values.Where(static made => made["kind"].ToString() == "Secret")
@@ -82,7 +102,7 @@ public sealed class HelmChartTests
         var sets = new List<string>();
         foreach (var release in releases)
         {
-            var objects = await RenderAsync(release, "--set=tls.source=cert-manager,tls.issuer.name=ca");
+            var objects = await RenderAsync(release, "--set=" + NoKeys);
             objects.Keys.Select(static key => key.Split('/')[1]).Should().AllSatisfy(static name => name.Should().MatchRegex("^[a-z][-a-z0-9]{0,61}[a-z0-9]$"));
             var set = objects.Single(static pair => pair.Key.StartsWith("StatefulSet/", StringComparison.Ordinal)).Value;
             // Kubernetes puts the name with a hash of 11 characters into a label.
@@ -99,6 +119,10 @@ public sealed class HelmChartTests
     [InlineData("storage.size=20", "size")]
     [InlineData("resources.limits.memory=4096m", "at least 64Mi")]
     [InlineData("resources.limits.memory=63Mi", "at least 64Mi")]
+    [InlineData("resources.limits.memory=128Mi", "resources.requests.memory is 256Mi, above its limit of 128Mi")]
+    [InlineData("resources.requests.cpu=2,resources.limits.cpu=1500m", "resources.requests.cpu is 2, above its limit of 1500m")]
+    [InlineData("resources.requests.memory=1GB", "1GB")]
+    [InlineData("resources.limits.memroy=1Gi", "memroy")]
     [InlineData("auth.enabled=true,auth.users.shop.a=all", "readwrite")]
     [InlineData("auth.users.shop.a=read", "needs auth.enabled")]
     [InlineData("auth.enabled=true,auth.users.root.a=read", "remove root")]

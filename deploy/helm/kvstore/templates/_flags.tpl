@@ -36,7 +36,7 @@
 {{/* The flags from the values, as JSON. Helm reads numbers as floating point, and would print a large one with an exponent. */}}
 {{- define "kvstore.settings" -}}
 {{- $all := dict -}}
-{{- if not (hasKey .Values.settings "ETCD_PEER_CERT_ALLOWED_CN") -}}
+{{- if not (get .Values.settings "ETCD_PEER_CERT_ALLOWED_CN") -}}
 {{- /* Keeps clients of the same CA off the peer port: only the members' wildcard covers this name. */ -}}
 {{- $_ := set $all "ETCD_PEER_CERT_ALLOWED_HOSTNAME" (print (include "kvstore.name" .) "-0." (include "kvstore.peersDomain" .)) -}}
 {{- end -}}

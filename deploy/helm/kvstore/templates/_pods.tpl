@@ -40,3 +40,11 @@ securityContext:
 {{- define "kvstore.storage" -}}
 {{ .Values.storage.size }} of the class {{ .Values.storage.className | default "(default)" }}
 {{- end -}}
+
+{{/* A quantity of Kubernetes, such as 200m or 4Gi, as a number. */}}
+{{- define "kvstore.amount" -}}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) -}}
+{{- $decimal := dict "" 1 "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 -}}
+{{- $binary := dict "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 -}}
+{{- mulf (trimSuffix $unit (toString .)) (get (merge $decimal $binary) $unit) -}}
+{{- end -}}

@@ -31,6 +31,14 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* Some releases of Kubernetes accept such a StatefulSet. They then stop a member, and refuse its new pod. */ -}}
+{{- range $resource, $limit := .Values.resources.limits -}}
+{{- $request := dig "requests" $resource "" $.Values.resources -}}
+{{- if and $request $limit (gt (include "kvstore.amount" $request | float64) (include "kvstore.amount" $limit | float64)) -}}
+{{- fail (printf "resources.requests.%s is %v, above its limit of %v; lower the request" $resource $request $limit) -}}
+{{- end -}}
+{{- end -}}
+
 {{- $own := "^ETCD_(NAME|(DATA|WAL)_DIR|CONFIG_FILE|FORCE_NEW_CLUSTER|MEMORY_BYTES|INITIAL_CLUSTER.*|.*(LISTEN|ADVERTISE).*_URLS|ARCHIVE_(URL|RETENTION|KEY_FILE)|(PEER_)?((CERT|KEY|TRUSTED_CA)_FILE|CLIENT_CERT_AUTH))$" -}}
 {{- range keys .Values.settings -}}
 {{- if regexMatch $own . -}}
