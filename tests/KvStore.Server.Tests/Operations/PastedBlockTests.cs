@@ -6,7 +6,7 @@ namespace KvStore.Server.Tests;
 /// <summary>Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
 public sealed partial class PastedBlockTests
 {
-    private const string Kubernetes = "docs/operations/KUBERNETES.md";
+    private const string Kubernetes = "docs/operations/KUBERNETES.md", Helm = "docs/operations/HELM.md";
 
     /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
     private const string StandIns = """
@@ -24,28 +24,31 @@ public sealed partial class PastedBlockTests
 
     [Theory]
     [InlineData(Kubernetes)]
-    [InlineData("docs/operations/HELM.md")]
+    [InlineData(Helm)]
     [InlineData("docs/INSTALL.md")]
     public async Task EveryBlock_WhenACommandFails_StopsAndFails(string page)
     {
         foreach (var block in BlocksOf(page).SelectMany(blocks => blocks))
         {
-            var whole = await RunAsync(block, "VERSION=1 REVISION=1 FAILING=0");
+            var whole = await RunAsync(block, "VERSION=1 REVISION=1 COUNT=5 FAILING=0");
             whole.ExitCode.Should().Be(0, block);
             whole.Calls.Should().NotBeEmpty(block);
             for (var failing = 1; failing <= whole.Calls.Length; failing++)
             {
-                var cut = await RunAsync(block, $"VERSION=1 REVISION=1 FAILING={failing}");
+                var cut = await RunAsync(block, $"VERSION=1 REVISION=1 COUNT=5 FAILING={failing}");
                 cut.Calls.Should().Equal(whole.Calls[..failing]);
                 cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
             }
         }
     }
 
-    [Fact]
-    public async Task Upgrade_WithoutVersion_FailsAndChangesNothing()
+    [Theory]
+    [InlineData(Kubernetes, "upgrade", "VERSION")]
+    [InlineData(Kubernetes, "scale", "COUNT")]
+    [InlineData(Helm, "scale", "COUNT")]
+    public async Task Block_WithoutItsVariable_FailsAndChangesNothing(string page, string block, string variable)
     {
-        var (exitCode, calls) = await RunAsync(BlocksOf(Kubernetes)["upgrade"].Single(), "unset VERSION; FAILING=0");
+        var (exitCode, calls) = await RunAsync(BlocksOf(page)[block].Single(), $"VERSION=1 FAILING=0; unset {variable}");
         calls.Should().BeEmpty();
         exitCode.Should().NotBe(0);
     }

@@ -161,7 +161,7 @@ public sealed class HelmTests : IAsyncDisposable
     private async Task ScaleAsync()
     {
         await RefusedAsync("COUNT=4\n" + _blocks["scale"], "/size");
-        await BlockAsync("scale");
+        await BlockAsync("scale", "COUNT=5");
         await ShouldServeAsync(members: 5);
         await RefusedAsync("helm rollback kvstore 1", "the cluster has 5 members, but size is 3");
         await BlockAsync("rollback", Deployed);

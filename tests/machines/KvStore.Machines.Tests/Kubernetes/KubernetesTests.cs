@@ -49,7 +49,7 @@ public sealed class KubernetesTests : IAsyncLifetime
         await BlockAsync("rejoin");
         await ShouldServeAsync(members: 3, "hello");
 
-        await BlockAsync("scale");
+        await BlockAsync("scale", "COUNT=5");
         await BlockAsync("upgrade", "VERSION=" + Release.Version);
         (await ShellAsync("kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")).Trim().Split(' ').Should().Equal(Enumerable.Repeat(Release.Image, 5));
         await ShouldServeAsync(members: 5, "hello");
