@@ -69,6 +69,17 @@ public sealed class OneMachineTests : IDisposable
             """);
         differing.ExitCode.Should().Be(1);
         differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
+
+        // No mirror runs, and the keys with the prefix are equal. Only the other keys show that a mirror has missed writes.
+        const string NoMirror = "systemctl() { echo kvstore-mirror.service; }; systemd-run() { echo turned around; }; export -f systemctl systemd-run";
+        (await _machine.RunBlockAsync("compare", $"{settings} MOVE_PREFIX=a")).Should().Be("both have the same 1 keys\n");
+        var partial = await _machine.PasteAsync($"{settings} MOVE_PREFIX=a; {NoMirror}\n{OperationsGuide.Block("mirror-switch")}");
+        (partial.ExitCode, partial.Output).Should().Be((1, ""));
+        partial.Errors.Should().Contain("MOVE_PREFIX would compare only a part");
+        var whole = await _machine.PasteAsync($"{settings}; {NoMirror}\n{OperationsGuide.Block("mirror-switch")}");
+        whole.ExitCode.Should().Be(1);
+        whole.Output.Should().Contain("\"late\"").And.NotContain("turned around");
+
         (await _machine.RunBlockAsync("from-etcd", settings)).Should().Contain("Snapshot saved at from-etcd.db");
     }
 

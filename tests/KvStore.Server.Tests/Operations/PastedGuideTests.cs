@@ -48,8 +48,27 @@ public sealed class PastedGuideTests : IDisposable
             cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
         }
 
-        var bare = await PasteAsync(block, "KVCTL_ENDPOINTS=e", failing: 0);
+        var bare = await PasteAsync(block, "unset KVCTL_ENDPOINTS", failing: 0);
         bare.Calls.Should().Equal(whole.Calls[..bare.Calls.Length], "no command may run with an empty variable");
+    }
+
+    /// <summary>A member without a majority stays in the state "activating". So does one that systemd is about to restart, but without a process.</summary>
+    [Theory]
+    [InlineData("active", 4711, false)]
+    [InlineData("activating", 4711, false)]
+    [InlineData("deactivating", 4711, false)]
+    [InlineData("activating", 0, true)]
+    [InlineData("inactive", 0, true)]
+    public async Task ClearMachine_MovesTheData_OnlyIfTheMemberHasNoProcess(string state, int process, bool isCleared)
+    {
+        Directory.CreateDirectory(_folder.Combine("data"));
+        var result = await ChildProcess.RunAsync("bash", ["-c", $$"""
+            cd '{{_folder.Path}}' || exit
+            systemctl() { case $1 in is-active) [ {{state}} = active ] ;; show) echo {{process}} ;; *) echo "$*" ;; esac; }
+            {{OperationsGuide.Block("clear-machine").Replace("/var/lib/kvstore/", "", StringComparison.Ordinal)}}
+            """]);
+        result.Should().Be(isCleared ? new ProcessResult(0, "disable --now kvstore\n", "") : new ProcessResult(1, "", ""));
+        Path.GetFileName(Directory.GetDirectories(_folder.Path).Single()).Should().MatchRegex(isCleared ? @"^removed-\d+$" : "^data$");
     }
 
     public void Dispose() => _folder.Dispose();

@@ -5,6 +5,11 @@ public sealed class DisasterTests(Releases releases)
 {
     private const string LoseData = "systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data";
 
+    private const string RestoreWithoutRoot = """
+        cd /var/lib/kvstore
+        kvctl() { if [ $1 = snapshot ]; then runuser -u kvstore -- kvctl "$@"; else command kvctl "$@"; fi; }
+        """;
+
     [Fact]
     public async Task FailedBackup_FailedRestore_LostQuorum_ThenLostCluster_AsWritten()
     {
@@ -67,6 +72,18 @@ public sealed class DisasterTests(Releases releases)
         await room.ShellAsync(LoseData, on: 2);
         await room.ShellAsync(LoseData, on: 3);
         await room.FailAsync("kvctl --command-timeout 1s put never there");
+
+        // Step 3 on a machine without data, where a refused start has left its empty directory.
+        await room.ShellAsync("install -d -o kvstore -m 700 /var/lib/kvstore/data", on: 2);
+        await room.FailBlockAsync("quorum-lost", on: 2);
+        (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 2)).Should().NotContain("FORCE_NEW_CLUSTER");
+        await room.ClearAsync(2);
+
+        // Step 2 on the chosen machine. Its member was restarted, and is not ready without a majority.
+        await room.ShellAsync("systemctl stop kvstore; systemctl start --no-block kvstore", on: 1);
+        await room.UntilAsync("[ $(systemctl show -P MainPID kvstore) != 0 ]", on: 1);
+        (await room.FailBlockAsync("clear-machine", on: 1)).Should().Be("activating\n");
+
         await room.KillBlockAsync("quorum-lost", on: 1, count: 2);
         await room.RunBlockAsync("quorum-lost", on: 1);
         await room.RunBlockAsync("quorum-unset", on: 1);
@@ -89,10 +106,17 @@ public sealed class DisasterTests(Releases releases)
         (await room.ShellAsync("kvctl get greeting; kvctl get $(tail -1 acknowledged)")).Should().Be("greeting\nhello\n");
         (await room.ShellAsync("kvctl get load/ --prefix --print-value-only | comm -13 - <(sort before-backup)")).Should().BeEmpty();
 
-        // Again from the same file.
+        // Again from the same file. Member 4 is forgotten at first, and keeps running with its old data.
         const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
         var seen = (await room.ShellAsync($"kvctl put later again > /dev/null; {Revision}")).Trim();
-        await room.RestoreAsync("backups/*.db", 1, 2, 4);
+        var line = await room.PrepareRestoreAsync("backups/*.db", 1, 2, 4);
+        await room.ExchangeDataAsync(line, 1, 2);
+        await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 put meanwhile written");
+        await room.FailAsync($"{MachineRoom.Impatient}; kvctl --endpoints https://10.0.0.4:2379 get later");
+        await room.ShellAsync("install -o kvstore backup.db /var/lib/kvstore", on: 4);
+        await room.ExchangeDataAsync(line + RestoreWithoutRoot, 4);
+        await room.UntilHealthyAsync();
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.4:2379 get meanwhile")).Should().Be("meanwhile\nwritten\n");
         await room.ShellAsync($"[ $({Revision}) -gt {seen} ] && [ -z \"$(kvctl get later)\" ]");
         (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1)).Should().MatchRegex("^(before-\\S+\n){2}member\n$");
     }

@@ -131,11 +131,16 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 
     public async Task RestoreAsync(string backup, params int[] numbers)
     {
-        var line = await PrepareRestoreAsync(backup, numbers);
+        await ExchangeDataAsync(await PrepareRestoreAsync(backup, numbers), numbers);
+        await UntilHealthyAsync();
+    }
+
+    /// <summary>Steps 3 to 5 of a restore.</summary>
+    public async Task ExchangeDataAsync(string line, params int[] numbers)
+    {
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("stop", on: number)));
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("restore", line, number)));
         await Task.WhenAll(numbers.Select(number => RunBlockAsync("start", on: number)));
-        await UntilHealthyAsync();
     }
 
     /// <summary>Copies a file or a folder of the administrator to a server.</summary>
