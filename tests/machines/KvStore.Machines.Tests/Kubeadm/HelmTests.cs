@@ -43,6 +43,7 @@ public sealed class HelmTests : IAsyncDisposable
     {
         await StartAsync();
         await ShellAsync($"cat > values.yaml <<'YAML'\n{_blocks["values"]}YAML");
+        await InterruptedInstallationAsync();
         await BlockAsync("install");
         await ShellAsync("fetch client; fetch user-shop; tar -xzf $chart kvstore/members.sh");
         await Task.WhenAll(FirstReleaseAsync(), SecondReleaseAsync());
@@ -66,6 +67,19 @@ public sealed class HelmTests : IAsyncDisposable
     }
 
     private static string Program(string path) => $"--volume={Path.Combine(Checkout.Root, path)}:/usr/local/bin/{Path.GetFileName(path)}:ro";
+
+    /// <summary>The node lacks the image. Helm is killed while it waits.</summary>
+    private async Task InterruptedInstallationAsync()
+    {
+        await ShellAsync("""
+            helm install kvstore $chart -n kvstore --values values.yaml --set image.tag=missing,image.pullPolicy=Never &> /dev/null < /dev/null &
+            echo $! > helm.pid
+            """);
+        await _node.UntilAsync("kubectl -n kvstore get pod kvstore-0 | grep ErrImageNeverPull");
+        await ShellAsync("kill -KILL $(cat helm.pid)");
+        await RefusedAsync(_blocks["install"], "another operation");
+        await ShellAsync("helm -n kvstore uninstall kvstore");
+    }
 
     private async Task FirstReleaseAsync()
     {
