@@ -126,7 +126,7 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 
         await cluster.RunBlockAsync("stop");
         await cluster.First.RunBlockAsync("backup");
-        await cluster.RestoreAsync("TOOL=/opt/etcd/etcdutl");
+        await cluster.RunBlockAsync("restore", await cluster.PrepareRestoreAsync() + " TOOL=/opt/etcd/etcdutl");
         await cluster.RunBlockAsync("back");
         await cluster.StartPodsAsync();
         await cluster.First.RunBlockAsync("pin", "REPOSITORY=null TAG=null");
@@ -146,13 +146,28 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         var last = await CreateAsync(cluster.First, "not-saved");
 
         await cluster.RunBlockAsync("stop");
-        await cluster.RestoreAsync();
+        var variables = await cluster.PrepareRestoreAsync();
+        await SpoilRestoreAsync(cluster.First, variables);
+        await cluster.RunBlockAsync("restore", variables);
+        (await cluster.First.AttemptBlockAsync("restore", variables)).Errors.Should().Contain("Directory not empty");
         await cluster.StartPodsAsync();
 
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         foreach (var node in cluster.Nodes)
             (await StoredObject.ReadAsync(node)).Should().Contain(saved).And.NotContain(stored => stored.Key.EndsWith("/not-saved", StringComparison.Ordinal));
         (await CreateAsync(cluster.First, "restored")).Should().BeGreaterThan(last + 1_000_000_000);
+    }
+
+    /// <summary>First the file is damaged. Then the shell is killed when the node has neither its old data nor the new.</summary>
+    private static async Task SpoilRestoreAsync(Node node, string variables)
+    {
+        await node.ShellAsync("mv backup.db whole.db; head -c 5000 whole.db > backup.db");
+        (await node.AttemptBlockAsync("restore", variables)).ExitCode.Should().NotBe(0);
+        await node.ShellAsync("kvctl get health; mv whole.db backup.db");
+
+        const string Killing = """mv() { [ $1 != $DATA/restored/member ] || kill -KILL $$; command mv "$@"; }""";
+        (await node.AttemptBlockAsync("restore", $"{variables}\n{Killing}")).ExitCode.Should().NotBe(0);
+        await node.ShellAsync("[ ! -e $DATA/member ]; ls -d $DATA/{before-*,restored}/member");
     }
 
     /// <summary>Creates a ConfigMap, and returns its resource version. It repeats the request while the members elect a leader.</summary>

@@ -53,7 +53,7 @@ internal sealed class Node(int number) : IAsyncDisposable
     /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
     public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{Blocks[name]}");
 
-    public Task<ProcessResult> AttemptBlockAsync(string name) => AttemptAsync(Blocks[name]);
+    public Task<ProcessResult> AttemptBlockAsync(string name, string variables = "") => AttemptAsync($"{variables}\n{Blocks[name]}");
 
     /// <summary>Runs commands that must succeed, as root in /root, and returns their standard output.</summary>
     public async Task<string> ShellAsync(string commands)

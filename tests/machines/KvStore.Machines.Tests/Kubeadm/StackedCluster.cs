@@ -36,13 +36,13 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     public Task<string[]> ProgramsAsync() => Task.WhenAll(Nodes.Select(node => node.ProgramAsync()));
 
-    /// <summary>Step 2 of the guide's restore, from the backup on the first node.</summary>
-    public async Task RestoreAsync(string variables = "")
+    /// <summary>Gives all nodes the backup of the first. Returns the variables for step 2 of the guide's restore.</summary>
+    public async Task<string> PrepareRestoreAsync()
     {
         foreach (var node in Nodes.Skip(1))
             await Podman.CommandAsync("cp", $"{First.Container}:/root/backup.db", $"{node.Container}:/root/");
         var members = string.Join(',', Nodes.Select(node => $"{node.Name}=https://{node.Address}:2380"));
-        await RunBlockAsync("restore", $"CLUSTER={members} NOW={(await First.ShellAsync("date +%s%6N")).Trim()} {variables}");
+        return $"CLUSTER={members} NOW={(await First.ShellAsync("date +%s%6N")).Trim()}";
     }
 
     public async ValueTask DisposeAsync() => await Task.WhenAll(Nodes.Select(node => node.DisposeAsync().AsTask()));
