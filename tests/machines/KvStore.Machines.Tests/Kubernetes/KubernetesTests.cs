@@ -46,13 +46,16 @@ public sealed class KubernetesTests : IAsyncLifetime
 
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-1 pod/kvstore-1");
         await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-1 2>&1 | grep 'has already been bootstrapped: its data is gone'"));
+        await KillAsync("rejoin kvstore-1", before: "member add");
         await BlockAsync("rejoin");
         await ShouldServeAsync(members: 3, "hello");
 
+        await KillAsync("scale 5", before: "--replicas 4");
         await BlockAsync("scale", "COUNT=5");
         await BlockAsync("upgrade", "VERSION=" + Release.Version);
         (await ShellAsync("kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")).Trim().Split(' ').Should().Equal(Enumerable.Repeat(Release.Image, 5));
         await ShouldServeAsync(members: 5, "hello");
+        await KillAsync("scale 3", before: "data-kvstore-4");
         await BlockAsync("scale", "COUNT=3");
 
         await BlockAsync("backup");
@@ -62,6 +65,8 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; " + ShellText.Until("kubectl get pod kvstore-{0,1}"));
         await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
         (await AttemptAsync(_blocks["backup"])).ExitCode.Should().NotBe(0, "a backup without a majority must not replace the good one");
+        // One of three volumes has got its new data.
+        await KillAsync("restore backup.db", before: "restore-1 -- sh -ec cd /var/lib/kvstore; [ ! -e data ]");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
 
@@ -94,6 +99,13 @@ public sealed class KubernetesTests : IAsyncLifetime
         result.ExitCode.Should().NotBe(0);
     }
 
+    /// <summary>Kills the script just before its first call of kubectl that contains the text.</summary>
+    private async Task KillAsync(string arguments, string before)
+    {
+        var result = await AttemptAsync($"KILL_BEFORE='{before}' {Script} {arguments}");
+        result.ExitCode.Should().Be(128 + ChildProcess.SignalKill, result.ToString());
+    }
+
     private Task<string> BlockAsync(string name, string variables = "")
     {
         _blocksRun.Add(name);
@@ -105,7 +117,8 @@ public sealed class KubernetesTests : IAsyncLifetime
     private Task<ProcessResult> AttemptAsync(string commands) => _node.WorkDuringAsync(Host.AttemptAsync("bash", "-euo", "pipefail", "-c", $$"""
         cd '{{_folder.Path}}'
         kubectl() {
-          if [ "$1" != exec ]; then '{{ControlPlane.Kubectl}}' --kubeconfig '{{_control.Configuration}}' --cache-dir cache "$@"
+          if [[ -v KILL_BEFORE && "$*" = *"${KILL_BEFORE-}"* ]]; then kill -KILL $$; exit 1
+          elif [ "$1" != exec ]; then '{{ControlPlane.Kubectl}}' --kubeconfig '{{_control.Configuration}}' --cache-dir cache "$@"
           elif [ "$2" = -i ]; then podman --runtime=runc exec -i "{{_node.Name}}-$3" "${@:5}"
           else podman --runtime=runc exec "{{_node.Name}}-$2" "${@:4}"
           fi
