@@ -1,3 +1,5 @@
+using KvStore.Testing;
+
 namespace KvStore.Machines.Tests;
 
 /// <summary>The first start, and the tasks of every day.</summary>
@@ -14,7 +16,7 @@ public sealed class LifeTests(Releases releases)
         (await room.ShellAsync("cat /etc/cron.d/kvstore-backup")).Should().Contain("\n0 * * * * root ");
 
         // From here on, everything runs with authentication.
-        await room.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
+        await EnableAuthenticationAsync(room);
         var since = (await room.ShellAsync("date +%s")).Trim();
         await room.RunBlockAsync("backup-cron", "SCHEDULE='* * * * *'");
         await room.RunBlockAsync("cert-client", "NAME=shop");
@@ -60,6 +62,15 @@ public sealed class LifeTests(Releases releases)
         (await room.ShellAsync("systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data", on: 2))
             .Should().Be("enabled\nroot:kvstore 640\nkvstore:kvstore 700\n");
         (await room.RunBlockAsync("first-start", on: 2)).Should().Contain("\nunchanged: ");
+    }
+
+    private static async Task EnableAuthenticationAsync(MachineRoom room)
+    {
+        await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=");
+        await room.FailBlockAsync("auth-enable", """ROOT_PASSWORD=first; kvctl() { [ $1 != auth ] || kill -KILL $$; command kvctl "$@"; }""");
+        (await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=first")).Should().Contain("already exists");
+        // The page says to run the last two commands alone.
+        await room.ShellAsync(OperationsGuide.Block("auth-enable").Split('\n', 2)[1]);
     }
 
     private static async Task ClosePeerPortAsync(MachineRoom room)

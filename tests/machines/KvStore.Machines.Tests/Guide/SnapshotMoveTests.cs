@@ -35,6 +35,8 @@ public sealed class SnapshotMoveTests(Releases releases)
         await writers.StartAsync();
         await writers.StopAsync();
         await room.Administrator.CopyAsync(Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdutl"), "/usr/local/bin/");
+        (await room.FailBlockAsync("to-etcd", "unset KVCTL_ENDPOINTS")).Should().Contain("KVCTL_ENDPOINTS");
+        await room.KillBlockAsync("to-etcd");
         await room.RunBlockAsync("to-etcd");
         await room.ShellAsync("systemctl stop etcd", EtcdServer.Number);
         await room.SendAsync("etcd-data", EtcdServer.Number, "etcd-data");

@@ -39,8 +39,10 @@ public sealed class StorageTests(Releases releases)
         }
 
         await room.UntilAsync("kvctl alarm list | grep 'memberID:[1-9].*CORRUPT'");
+        await room.FailBlockAsync("corrupt", "OLD=");
         (await room.FailAsync("kvctl put k v")).Should().Contain("etcdserver: corrupt cluster");
         (await room.RunBlockAsync("corrupt-find")).Should().Be("member3 differs\n");
+        await room.KillBlockAsync("corrupt", "OLD=member3");
         await room.RunBlockAsync("corrupt", "OLD=member3");
         (await room.FailBlockAsync("corrupt-find")).Should().Contain("no alarm names a member");
         await room.ClearAsync(3);
