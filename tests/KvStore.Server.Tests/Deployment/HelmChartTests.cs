@@ -121,6 +121,8 @@ public sealed class HelmChartTests
     [InlineData("resources.limits.memory=63Mi", "at least 64Mi")]
     [InlineData("resources.limits.memory=128Mi", "resources.requests.memory is 256Mi, above its limit of 128Mi")]
     [InlineData("resources.requests.cpu=2,resources.limits.cpu=1500m", "resources.requests.cpu is 2, above its limit of 1500m")]
+    [InlineData("resources.limits.cpu=0", "resources.requests.cpu is 200m, above its limit of 0")]
+    [InlineData("resources.limits.cpu=null", "cpu")]
     [InlineData("resources.requests.memory=1GB", "1GB")]
     [InlineData("resources.limits.memroy=1Gi", "memroy")]
     [InlineData("auth.enabled=true,auth.users.shop.a=all", "readwrite")]

@@ -34,8 +34,8 @@
 {{- /* Some releases of Kubernetes accept such a StatefulSet. They then stop a member, and refuse its new pod. */ -}}
 {{- range $resource, $limit := .Values.resources.limits -}}
 {{- $request := dig "requests" $resource "" $.Values.resources -}}
-{{- if and $request $limit (gt (include "kvstore.amount" $request | float64) (include "kvstore.amount" $limit | float64)) -}}
-{{- fail (printf "resources.requests.%s is %v, above its limit of %v; lower the request" $resource $request $limit) -}}
+{{- if and $request (gt (include "kvstore.amount" $request | float64) (include "kvstore.amount" $limit | float64)) -}}
+{{- fail (printf "resources.requests.%s is %v, above its limit of %v; lower the request, or raise the limit" $resource $request $limit) -}}
 {{- end -}}
 {{- end -}}
 
