@@ -55,7 +55,9 @@ public sealed class LifeTests(Releases releases)
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
-        await room.ShellAsync("systemctl stop 'other.*'; cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]", on: 2);
+        // The socket goes first. A writer's connection would otherwise start its service again, which then keeps the port.
+        await room.ShellAsync("systemctl stop other.socket; systemctl stop 'other.*'", on: 2);
+        await room.ShellAsync("cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]", on: 2);
         await room.KillBlockAsync("first-start", on: 2, count: 2);
         await room.StartMembersAsync(2);
         (await room.RunBlockAsync("first-status")).Should().Contain("https://10.0.0.", Exactly.Thrice());
