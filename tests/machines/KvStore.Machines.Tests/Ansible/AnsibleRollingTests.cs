@@ -47,6 +47,8 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.RefuseAsync("configure", "plenty");
         await room.SetAsync("kvstore_settings: {ETCD_LOG_LEVL: warn}");
         await room.RefuseAsync("configure", "kvstore has no setting ETCD_LOG_LEVL");
+        await room.SetAsync("kvstore_settings: {ETCD_DATA_DIR: /tmp}");
+        await room.RefuseAsync("configure", "looking at the machine of member1 has failed");
         await room.SetAsync("kvstore_settings: {ETCD_LOG_LEVEL: warn}");
         await room.RefuseAsync("configure", "no check mode", flags: "--check");
         await room.RefuseAsync("configure", "without --limit", flags: "--limit member1");
