@@ -46,7 +46,12 @@ internal static class TakeoverCommands
         Required.Check(call, DataDirectory.Flag);
         try
         {
-            Say(call, $"removed etcd's files: {Size(TakeoverFiles.RemoveEtcdFiles(new OsFileSystem(), DataDirectory.Options(call.Line)))}");
+            var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
+            var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
+            // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and not root's.
+            if (Environment.IsPrivilegedProcess && OperatingSystem.IsLinux() && FileOwner.Of(etcd.StoreDirectory) is { User: not 0 } owner)
+                owner.Give(etcd.StoreDirectory + "/db");
+            Say(call, $"removed etcd's files: {Size(bytes)}");
             return Task.CompletedTask;
         }
         catch (StorageException refused)
