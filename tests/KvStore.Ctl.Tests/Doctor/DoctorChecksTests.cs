@@ -150,6 +150,34 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         Names(Doctor.Judge(new ExaminedCluster(Now, [new(listed, reading)], []), ignored: [])).Should().Be(expected);
     }
 
+    [Theory]
+    [InlineData(0.5, "raise --quota-backend-bytes")]
+    [InlineData(1.01, "more memory")]
+    public void AlarmNoSpace_HasTheAdviceForItsCause(double keysRatio, string expected)
+    {
+        var full = Sound(1) with { Metrics = Page((HealthChecks.KeysRatio, keysRatio)) };
+        full.Status!.Errors.Add("memberID:1 alarm:NOSPACE ");
+        AdviceOf(Judge(full), "AlarmRaised").Should().Contain(expected);
+    }
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public void MemberDown_IsToBeReplaced_OnlyIfAMajorityCanDoThat(int down, bool hasMajority)
+    {
+        var found = JudgeListed([.. Enumerable.Range(1, 3).Select(id => Listed((ulong)id, isUp: id > down))]);
+        AdviceOf(found, "MemberDown").Contains("--replace", StringComparison.Ordinal).Should().Be(hasMajority);
+        AdviceOf(found, "QuorumAtRisk").Contains("DISASTER.md", StringComparison.Ordinal).Should().Be(!hasMajority);
+    }
+
+    [Fact]
+    public void EvenVoters_WithALearner_NeedNoFurtherMember()
+    {
+        var learner = Listed(3, isUp: false);
+        learner.Member.IsLearner = true;
+        AdviceOf(JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), learner), "EvenVoters").Should().StartWith("Start the learner");
+    }
+
     [Fact]
     public void MetricsPage_OfGarbage_NeverThrows_AndReadsEscapedLabels()
     {
@@ -168,6 +196,13 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     private static (string, double) Started(double secondsAgo) => ("process_start_time_seconds", Now.ToUnixTimeSeconds() - secondsAgo);
 
     private static string Names(Diagnosis diagnosis) => string.Join(", ", diagnosis.Findings.Select(static finding => $"{finding.Severity} {finding.Name}"));
+
+    private static string AdviceOf(Diagnosis diagnosis, string name) => diagnosis.Findings.First(finding => finding.Name == name).Advice;
+
+    private static Diagnosis JudgeListed(params ExaminedMember[] members) => Doctor.Judge(new ExaminedCluster(Now, members, []), ignored: []);
+
+    private ExaminedMember Listed(ulong id, bool isUp) =>
+        new(new Member { ID = id, Name = $"m{id}", ClientURLs = { "https://127.0.0.1:1" } }, isUp ? Sound(id) : null);
 
     private string Found(MemberReading first) => Names(Judge(first));
 

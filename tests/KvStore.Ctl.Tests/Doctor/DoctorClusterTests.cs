@@ -48,6 +48,29 @@ public sealed class DoctorClusterTests : IDisposable
     }
 
     [Fact]
+    public async Task Member_WithACertificateOfAnotherCa_NeedsItsFile_NotAStart()
+    {
+        var members = await StartSecureAsync(Checkout.Server, days: 365);
+        var foreign = _folder.Combine("foreign");
+        await TestCertificates.MakeAsync(foreign, "ca");
+        await TestCertificates.MakeAsync(foreign, "member", "member", "127.0.0.1");
+        await members[2].KillAsync();
+        var (certificate, key) = (foreign + "/member.crt", foreign + "/member.key");
+        var stranger = members[2].With("--cert-file", certificate, "--key-file", key, "--peer-cert-file", certificate, "--peer-key-file", key);
+        _members.Add(stranger);
+        stranger.Start();
+
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        Consultation found;
+        do
+        {
+            found = await UntilAsync(["QuorumAtRisk", "MemberDown"], "https://" + members[0].Endpoint, $"{Open},{Slow}", "--cacert", _folder.Combine("ca.crt"));
+        }
+        while (!found.TextOf("MemberDown").Contains("x509", StringComparison.Ordinal) && !patience.IsCancellationRequested);
+        found.Output.Should().Contain("It runs, but its certificate or its CA is wrong.");
+    }
+
+    [Fact]
     public async Task Etcd_WithClientCertificates_ShowsItsCertificatesAndMembers()
     {
         var members = await StartSecureAsync(Checkout.Etcd, days: 10, "--client-cert-auth", "--trusted-ca-file", _folder.Combine("ca.crt"));

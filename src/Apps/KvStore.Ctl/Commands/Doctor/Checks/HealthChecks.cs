@@ -11,6 +11,8 @@ internal static partial class HealthChecks
 {
     public const string KeysRatio = "kvstore_memory_keys_ratio";
 
+    private const string FreeKeyMemory = "Delete keys and run `kvctl compaction REVISION`, or give the member more memory.";
+
     private const double MemoryRatioMax = 0.85;
     private const double DescriptorsRatioMax = 0.8;
     private const int ArchiveLagSecondsMax = 30;
@@ -38,7 +40,11 @@ internal static partial class HealthChecks
             ? new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
                 "Find the member that differs with `kvctl endpoint hashkv --cluster`, and remove it (`kvctl cluster remove NAME`). Then run `kvctl alarm disarm`.")
             : new Symptom(Ailment.AlarmRaised, Severity.Critical, name, $"the alarm {alarm.Kind} is raised, so the cluster refuses writes.",
-                $"{SpaceChecks.MakeRoom} Then run `kvctl alarm disarm`.");
+                $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`.");
+
+    /// <summary>NOSPACE is also raised when the keys do not fit into memory, which no quota mends.</summary>
+    private static string HowToMakeRoom(ExaminedCluster cluster) =>
+        cluster.Readings.Any(static reading => reading.Metrics?.Value(KeysRatio) > 1) ? FreeKeyMemory : SpaceChecks.MakeRoom;
 
     /// <summary>From the status, because the call that lists alarms needs a quorum.</summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
@@ -57,7 +63,8 @@ internal static partial class HealthChecks
         if (status is null ? reading.Metrics?.Value("etcd_server_has_leader") == 0 : status.Leader == 0)
         {
             return new(Ailment.NoLeader, Severity.Critical, name, "no leader, so writes and linearizable reads fail here.",
-                "Bring a majority of the members up, and check the network between their peer URLs.");
+                "Bring a majority of the members up, and check the network between their peer URLs. "
+                + "If its log says `history mismatch` or `cluster ID mismatch`, the others refuse its data.");
         }
 
         var committed = cluster.Readings.Max(static other => other.Earlier?.Status?.RaftIndex ?? 0);
@@ -89,7 +96,7 @@ internal static partial class HealthChecks
         if (keys > MemoryRatioMax)
         {
             yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % the cluster refuses writes.",
-                "Delete keys and run `kvctl compaction REVISION`, or give the member more memory.");
+                FreeKeyMemory);
         }
 
         if (Value("kvstore_memory_clients_ratio") is > MemoryRatioMax and { } clients)

@@ -1,3 +1,5 @@
+using KvStore.Grpc.Client;
+
 namespace KvStore.Ctl;
 
 /// <summary>Which members answer, whether they make a majority, and what they run.</summary>
@@ -60,9 +62,26 @@ internal static class MembershipChecks
             var failed => $"no answer at {failed.Name.Text} ({failed.Error})",
         };
         return IsDown(cluster, absent)
-            ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", $"Read the last lines of its log, and start it. If its data is lost, {Replace}")
+            ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", HowToBringBack(cluster, absent))
             : new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
                 "Check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints.");
+    }
+
+    private static string HowToBringBack(ExaminedCluster cluster, ExaminedMember down)
+    {
+        if (ConnectionFailure.Of(down.Reading?.StatusFailure)?.Cause is ConnectionCause.ServerCertificate or ConnectionCause.ClientCertificate)
+        {
+            return "It runs, but its certificate or its CA is wrong. Install its file again (`kvctl member install NAME.member`); "
+                + "if the certificate has expired, first run `kvctl cert renew`.";
+        }
+
+        return "Read the last lines of its log, and start it." + (Voters(cluster) is var (_, up, majority) && up >= majority ? $" If its data is lost, {Replace}" : "");
+    }
+
+    private static (int All, int Up, int Majority) Voters(ExaminedCluster cluster)
+    {
+        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).ToList();
+        return (voters.Count, voters.Count(voter => !IsDown(cluster, voter)), (voters.Count / 2) + 1);
     }
 
     /// <summary>
@@ -77,21 +96,23 @@ internal static class MembershipChecks
 
     private static IEnumerable<Symptom> OfVoters(ExaminedCluster cluster)
     {
-        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).ToList();
-        var (up, majority) = (voters.Count(voter => !IsDown(cluster, voter)), (voters.Count / 2) + 1);
-        if (up < voters.Count && up <= majority)
+        var (voters, up, majority) = Voters(cluster);
+        if (up < voters && up <= majority)
         {
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
-                $"{up} of {voters.Count} voting members are up, and writes need {majority}. " + (up < majority ? "Writes have stopped." : "One more failure stops them."),
-                "Bring the missing members back first, and stop no other member.");
+                $"{up} of {voters} voting members are up, and writes need {majority}. " + (up < majority ? "Writes have stopped." : "One more failure stops them."),
+                "Bring the missing members back first, and stop no other member."
+                + (up < majority ? " If a majority has lost its data, follow operations/DISASTER.md." : ""));
         }
 
-        if (voters.Count > 0 && voters.Count % 2 == 0)
+        if (voters > 0 && voters % 2 == 0)
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
-                $"{voters.Count} voting members survive no more failures than {voters.Count - 1}, and more of them can fail.",
-                "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
-                + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.");
+                $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",
+                cluster.Members.Any(static member => member.Member.IsLearner)
+                    ? "Start the learner, and let it catch up. If it does not vote then, run `kvctl member promote ID`."
+                    : "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
+                    + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.");
         }
     }
 
