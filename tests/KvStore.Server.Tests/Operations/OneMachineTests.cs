@@ -31,6 +31,13 @@ public sealed class OneMachineTests : IDisposable
         await _machine.StartAsync("--bcrypt-cost", "4");
         await _machine.RunBlockAsync("backup");
         (await _machine.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*)")).Should().ContainEquivalentOf("total keys");
+        await _machine.ShellAsync("head -c -32 backups/* > short.db; { cat short.db; printf %032d 0; } > changed.db");
+        foreach (var (file, fault) in new[] { ("short.db", "is missing"), ("changed.db", "does not match") })
+        {
+            var damaged = await _machine.PasteAsync($"BACKUP={file}\n{OperationsGuide.Block("backup-verify")}");
+            damaged.Should().Be(new ProcessResult(1, "", $"Error: {file} is damaged: its SHA-256 {fault}; take another copy\n"));
+        }
+
         await _machine.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
         await _machine.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
         await _machine.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third");

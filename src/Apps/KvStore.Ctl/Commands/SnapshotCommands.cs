@@ -1,3 +1,5 @@
+using KvStore.Node;
+
 namespace KvStore.Ctl;
 
 internal static class SnapshotCommands
@@ -38,7 +40,13 @@ internal static class SnapshotCommands
                 HasTimeout = false,
                 Run = SaveAsync,
             },
-            new CtlCommand("status", "Gets backend snapshot status of a given file", "<filename>") { HasTimeout = false, NeedsCluster = false, Run = StatusAsync },
+            new CtlCommand("status", "Gets backend snapshot status of a given file", "<filename>")
+            {
+                Flags = () => [Flag.Boolean("--verify", "Fail if a restore would refuse the file: check its SHA-256 and all records (KvStore only)")],
+                HasTimeout = false,
+                NeedsCluster = false,
+                Run = StatusAsync,
+            },
         },
     };
 
@@ -83,7 +91,16 @@ internal static class SnapshotCommands
     {
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "snapshot status requires exactly one argument");
-        call.Printer.Snapshot(SnapshotReading.With(call.Arguments[0], "stat", KvStore.Node.SnapshotStatus.Of));
+        call.Printer.Snapshot(SnapshotReading.With(call.Arguments[0], "stat", source =>
+        {
+            if (call.Line.GetValue<bool>("--verify"))
+            {
+                SnapshotReading.CheckSum(source, call.Arguments[0], remedy: "take another copy");
+                SnapshotRestore.Verify(source, bump: 0);
+            }
+
+            return SnapshotStatus.Of(source);
+        }));
         return Task.CompletedTask;
     }
 }

@@ -26,22 +26,10 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
             file.Stopping = call.Stopping;
             // The database file of a stopped etcd has no hash.
             if (source.HasSum && !call.Line.GetValue<bool>("--skip-hash-check"))
-                CheckSum(source, path);
+                SnapshotReading.CheckSum(source, path, remedy: "--skip-hash-check reads it anyway");
             new SnapshotRange(new SnapshotKeys(source), request).PrintWith(printer);
             return true;
         });
-    }
-
-    private static void CheckSum(SnapshotSource source, string path)
-    {
-        try
-        {
-            source.CheckSum();
-        }
-        catch (Platform.StorageException)
-        {
-            throw new CtlException(ExitCode.Error, $"{path} is damaged: its SHA-256 does not match; --skip-hash-check reads it anyway");
-        }
     }
 
     private void PrintWith(Printer printer)

@@ -33,4 +33,17 @@ internal static class SnapshotReading
             throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
         }
     }
+
+    /// <summary>For commands that etcdutl lacks. Its own error has only the bytes of both hashes.</summary>
+    public static void CheckSum(SnapshotSource source, string path, string remedy)
+    {
+        try
+        {
+            source.CheckSum();
+        }
+        catch (StorageException)
+        {
+            throw new CtlException(ExitCode.Error, $"{path} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}");
+        }
+    }
 }
