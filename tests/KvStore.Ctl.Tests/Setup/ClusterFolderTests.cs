@@ -75,6 +75,22 @@ public sealed class ClusterFolderTests : IDisposable
         (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster")).Should().Contain("member4=").And.NotContain("member3");
     }
 
+    [Theory]
+    [InlineData("member4", "10.0.0.4")]
+    [InlineData("member4", "10.0.0.3")]
+    [InlineData("member3", "10.0.0.4")]
+    public async Task Offline_ReplacesAMember_ButNoneWithAMistypedName(string name, string address)
+    {
+        await _machine.InFolderAsync(Three);
+        string[] Replace(string old) => In("cluster", "add", $"{name}={address}", "--offline", "--replace", old);
+
+        (await _machine.RefusedAsync(Replace("membr3"))).Should().Contain("membr3 is not a member");
+        await _machine.ChangesOnceAsync(Replace("member3"));
+        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster/*.member | wc -l")).Should().Be(
+            $"member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,{name}=https://{address}:2380\n3\n");
+        Certificate(name).MatchesHostname(address).Should().BeTrue();
+    }
+
     [Fact]
     public async Task Renew_InAFolderOfTheScript_KeepsNamesAndCa_AndOnlyWhatIsDue()
     {

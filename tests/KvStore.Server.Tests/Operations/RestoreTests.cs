@@ -43,6 +43,19 @@ public sealed class RestoreTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task Check_OfAnotherSoundBackup_Fails()
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync("kvctl snapshot save old.db; kvctl put k v; kvctl snapshot save new.db");
+        var line = await _machine.RunBlockAsync("restore-bump", "BACKUP=new.db");
+
+        var other = await _machine.PasteAsync($"cp old.db backup.db\n{line}{OperationsGuide.Block("restore-check")}");
+        (other.ExitCode, other.Output).Should().Be((1, "backup.db: FAILED\n"));
+        var same = await _machine.PasteAsync($"cp new.db backup.db\n{line}{OperationsGuide.Block("restore-check")}");
+        same.ExitCode.Should().Be(0, same.ToString());
+    }
+
     public void Dispose() => _machine.Dispose();
 
     private static string Functions(string script) => script[..script.IndexOf("\n[[ \"$#:", StringComparison.Ordinal)];

@@ -4,7 +4,7 @@ namespace KvStore.Ctl;
 internal static class ClusterCommands
 {
     private static readonly Option<bool> Offline = Flag.Boolean("--offline", "Change only the folder, and call no cluster: before a restore onto other machines");
-    private static readonly Option<string> Replace = Flag.Text("--replace", "", "The name of a member that the cluster removes when the new one has caught up");
+    private static readonly Option<string> Replace = Flag.Text("--replace", "", "The name of a member that is removed when the new one has caught up; with --offline, at once");
 
     public static Command Group { get; } = new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
     {
@@ -71,14 +71,17 @@ internal static class ClusterCommands
         if (call.Arguments is not [var word])
             throw new CtlException(ExitCode.BadArguments, "cluster add needs one member, such as m4=10.0.0.4");
         var (member, replaced) = (MemberAddress.Parse(word), call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null);
-        if (replaced is not null && (call.Line.GetValue(Offline) || replaced.Length == 0 || replaced == member.Name))
-            throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member, and a running cluster");
+        var isOffline = call.Line.GetValue(Offline);
+        if (replaced is "" || (replaced == member.Name && !isOffline))
+            throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
         using var folder = new ClusterFolder(call);
         var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
+        if (isOffline && replaced is not null)
+            MakeRoom(folder, record, replaced, member);
         // Whatever can be wrong with the folder must show before the cluster changes.
         authority.EnsureMember(member);
         ClusterRecord.CheckFolder(folder, authority);
-        var (isAdded, isToStart) = call.Line.GetValue(Offline)
+        var (isAdded, isToStart) = isOffline
             ? (false, AddOffline(record, member))
             : await new RecordedCluster(call, record).AddAsync(member, replaced).ConfigureAwait(false);
         if (isToStart)
@@ -86,6 +89,25 @@ internal static class ClusterCommands
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{member.Name} is already a member");
         return isAdded ? Outcome.Changed($"{member.Name} is added; install {folder.ShownOf(member.Name + MemberFile.Suffix)} on its machine, and start it") : files;
+    }
+
+    /// <summary>Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.</summary>
+    private static void MakeRoom(ClusterFolder folder, ClusterRecord record, string replaced, MemberAddress member)
+    {
+        var added = record.Members.Find(known => known.Name == member.Name && known.IsAt([member.PeerUrl]));
+        var old = record.Members.Find(known => known.Name == replaced);
+        if (old is null && added is null)
+            throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");
+        if (old is null || old == added)
+            return;
+        DropFiles(folder, replaced);
+        record.Members.Remove(old);
+    }
+
+    private static void DropFiles(ClusterFolder folder, string name)
+    {
+        foreach (var suffix in new[] { ".crt", ".key", MemberFile.Suffix })
+            folder.Set(name + suffix, null);
     }
 
     private static bool AddOffline(ClusterRecord record, MemberAddress member)
@@ -105,8 +127,7 @@ internal static class ClusterCommands
         var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
         if (authority.Find(name) is { } certificate && !Certificates.Serves(certificate))
             throw Outcome.Refusal($"{name} is a client, not a member");
-        foreach (var suffix in new[] { ".crt", ".key", MemberFile.Suffix })
-            folder.Set(name + suffix, null);
+        DropFiles(folder, name);
         ClusterRecord.CheckFolder(folder, authority);
         var isRemoved = !call.Line.GetValue(Offline) && await new RecordedCluster(call, record).RemoveAsync(name).ConfigureAwait(false);
         record.Members.RemoveAll(member => member.Name == name);
