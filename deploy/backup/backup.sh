@@ -26,7 +26,7 @@ for endpoint in ${KVCTL_ENDPOINTS//,/ }; do
   if kvctl get health --keys-only >/dev/null && kvctl snapshot save "$file.part" >/dev/null; then taken=$endpoint; break; fi
 done
 [ -n "$taken" ] || { echo "backup.sh: no member gave a snapshot" >&2; exit 1; }
-status=$(kvctl snapshot status "$file.part" -w json)
+status=$(kvctl snapshot status "$file.part" --verify -w json)
 mv "$file.part" "$file"
 sync "$folder"
 echo "$file from $taken: $status"

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
@@ -23,6 +24,24 @@ public sealed class OneMachineTests : IDisposable
         await _machine.RunBlockAsync("space-again");
         (await _machine.ShellAsync("kvctl alarm list; kvctl put k < value")).Should().Be("OK\n");
         (await _machine.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Contain("Downgrade enable success");
+    }
+
+    /// <summary>The member itself has sent a record that is longer than its place, so the file's hash is right.</summary>
+    [Fact]
+    public async Task Backup_ThatNoRestoreAccepts_IsNotKept()
+    {
+        await _machine.StartAsync();
+        await _machine.ShellAsync("kvctl put spoiled value; kvctl snapshot save spoiled.db");
+        var file = await File.ReadAllBytesAsync(_machine.PathOf("spoiled.db"));
+        file[file.AsSpan().IndexOf("\n\aspoiled"u8) + 1] = 0x7f;
+        SHA256.HashData(file.AsSpan(..^SHA256.HashSizeInBytes), file.AsSpan(^SHA256.HashSizeInBytes..));
+        await File.WriteAllBytesAsync(_machine.PathOf("spoiled.db"), file);
+        await _machine.ShellAsync("kvctl snapshot status spoiled.db");
+
+        const string Saving = """kvctl() { if [ $2 = save ]; then cp spoiled.db "$3"; else command kvctl "$@"; fi; }; export -f kvctl""";
+        var backup = await _machine.PasteAsync($"{Saving}\n{OperationsGuide.Block("backup")}");
+        (backup.ExitCode, backup.Output).Should().Be((1, ""), backup.Errors);
+        Directory.GetFiles(_machine.PathOf("backups")).Should().BeEmpty();
     }
 
     [Fact]

@@ -25,7 +25,7 @@ def backup(site: Site) -> dict[str, Any]:
     draft = file.with_name(file.name + ".part")
     try:
         _save(site, cluster, draft)
-        site.kvctl("snapshot", "status", draft)
+        site.kvctl("snapshot", "status", draft, "--verify")
         if earlier and filecmp.cmp(draft, earlier[-1], shallow=False):
             return {"note": f"Nothing was written since the backup {earlier[-1]}."}
         os.chmod(draft, 0o600)
