@@ -153,10 +153,13 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [Theory]
     [InlineData(0.5, "raise --quota-backend-bytes")]
     [InlineData(1.01, "more memory")]
-    public void AlarmNoSpace_HasTheAdviceForItsCause(double keysRatio, string expected)
+    [InlineData(null, "more memory")]
+    public void AlarmNoSpace_HasTheAdviceForItsCause(double? keysRatio, string expected)
     {
-        var full = Sound(1) with { Metrics = Page((HealthChecks.KeysRatio, keysRatio)) };
+        var full = Sound(1) with { Metrics = keysRatio is { } ratio ? Page((HealthChecks.KeysRatio, ratio)) : null };
         full.Status!.Errors.Add("memberID:1 alarm:NOSPACE ");
+        if (keysRatio is null)
+            full.Status.Errors.Add(Protocol.KvStoreErrors.KeysBeyondMemory);
         AdviceOf(Judge(full), "AlarmRaised").Should().Contain(expected);
     }
 

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json.Nodes;
 using KvStore.Platform.Linux;
 using KvStore.Testing;
 
@@ -89,6 +90,19 @@ public sealed class ClusterFolderTests : IDisposable
         (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster/*.member | wc -l")).Should().Be(
             $"member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,{name}=https://{address}:2380\n3\n");
         Certificate(name).MatchesHostname(address).Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task Offline_GivesSettings_ToAMemberThatHasNone_AndReplacesItself()
+    {
+        await _machine.InFolderAsync(Three);
+        var path = Path.Combine(_machine.Cluster, "cluster.json");
+        var record = JsonNode.Parse(await File.ReadAllTextAsync(path))!;
+        record["members"]![2]!["settings"] = new JsonObject();
+        await File.WriteAllTextAsync(path, record.ToJsonString());
+
+        await _machine.ChangesOnceAsync(In("cluster", "add", "member3=10.0.0.3", "--offline", "--replace", "member3"));
+        Member("member3").Settings.Should().Contain("ETCD_INITIAL_CLUSTER_STATE", "existing");
     }
 
     [Fact]

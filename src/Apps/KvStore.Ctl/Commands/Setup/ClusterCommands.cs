@@ -98,7 +98,8 @@ internal static class ClusterCommands
         var old = record.Members.Find(known => known.Name == replaced);
         if (old is null && added is null)
             throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");
-        if (old is null || old == added)
+        // A member that replaces itself needs a file for an empty machine, which those that were added without the folder lack.
+        if (old is null || (old == added && old.Settings.Count > 0))
             return;
         DropFiles(folder, replaced);
         record.Members.Remove(old);

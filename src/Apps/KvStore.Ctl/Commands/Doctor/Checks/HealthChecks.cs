@@ -44,7 +44,11 @@ internal static partial class HealthChecks
 
     /// <summary>NOSPACE is also raised when the keys do not fit into memory, which no quota mends.</summary>
     private static string HowToMakeRoom(ExaminedCluster cluster) =>
-        cluster.Readings.Any(static reading => reading.Metrics?.Value(KeysRatio) > 1) ? FreeKeyMemory : SpaceChecks.MakeRoom;
+        cluster.Readings.Any(static reading => KeyMemory(reading) >= 1) ? FreeKeyMemory : SpaceChecks.MakeRoom;
+
+    /// <summary>The part of their memory that the keys use. Without metrics, the status tells only whether it is all.</summary>
+    private static double KeyMemory(MemberReading reading) =>
+        reading.Metrics?.Value(KeysRatio) ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
 
     /// <summary>From the status, because the call that lists alarms needs a quorum.</summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
@@ -92,7 +96,7 @@ internal static partial class HealthChecks
         double? Value(string metric) => reading.Metrics?.Value(metric);
         double Ratio(string used, string max) => Value(max) > 0 ? Value(used) / Value(max) ?? 0 : 0;
 
-        var keys = Value(KeysRatio) ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
+        var keys = KeyMemory(reading);
         if (keys > MemoryRatioMax)
         {
             yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % the cluster refuses writes.",

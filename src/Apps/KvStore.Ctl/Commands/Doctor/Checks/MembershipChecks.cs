@@ -71,8 +71,8 @@ internal static class MembershipChecks
     {
         if (ConnectionFailure.Of(down.Reading?.StatusFailure)?.Cause is ConnectionCause.ServerCertificate or ConnectionCause.ClientCertificate)
         {
-            return "It runs, but its certificate or its CA is wrong. Install its file again (`kvctl member install NAME.member`); "
-                + "if the certificate has expired, first run `kvctl cert renew`.";
+            return "It runs, but its certificate or its CA is wrong. If it has expired, run `kvctl cert renew`. "
+                + "On its machine, move /etc/kvstore/certs away, and run `kvctl member install NAME.member`.";
         }
 
         return "Read the last lines of its log, and start it." + (Voters(cluster) is var (_, up, majority) && up >= majority ? $" If its data is lost, {Replace}" : "");
