@@ -43,6 +43,7 @@ public sealed partial class OperationsGuideTests
         var manual = File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operations/ANSIBLE.md"));
         var playbooks = Directory.GetFiles(Path.Combine(Checkout.Root, "deploy/ansible/playbooks"), "*.yml").Select(Path.GetFileNameWithoutExtension);
         OperationsGuide.Playbooks.Keys.Append("takeover").Should().BeEquivalentTo(playbooks);
+        File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operations/TAKEOVER.md")).Should().Contain("ansible-playbook -i inventory.yml kvstore.cluster.takeover");
         foreach (var (name, block) in OperationsGuide.Playbooks)
         {
             block.Should().MatchRegex($$"""^ansible-playbook -i inventory.yml kvstore.cluster.{{name}}( -e "( ?kvstore_\w+=\$\{\w+:\?\})+")?\n$""");
