@@ -98,15 +98,14 @@ public sealed class CheckTests : IDisposable
     [InlineData("ReadWritePaths=HERE/arch HERE/archive/below \"\" -", true)]
     [InlineData("#ReadWritePaths=HERE", true)]
     [InlineData("ReadWritePaths=HERE\nReadWritePaths= ", true)]
-    public void Archive_OutsideOfTheUnitsDirectories_IsAWarning_UnlessADropInAllowsIt(string lines, bool isWarned)
-    {
-        Directory.CreateDirectory(_folder.Combine("unit.d"));
-        File.WriteAllText(_folder.Combine("unit.d/override.conf"), $"[Service]\n{lines.Replace("HERE", _folder.Path, StringComparison.Ordinal)}\n");
-        var flags = ServerCommandLine.Read([$"--archive-url=file://{_folder.Path}/archive"]);
-        var report = new CheckReport();
-        new PlaceCheck(ServerOptionsReader.Read(Settings.Join(flags, new Dictionary<string, string>())), _folder.Combine("unit"), report).CheckOutputs();
-        string.Join('\n', report.Lines).Should().MatchRegex(isWarned ? "^warning: --archive-url: .*ReadWritePaths=$" : "^$");
-    }
+    public void Archive_OutsideOfTheUnitsDirectories_IsAWarning_UnlessADropInAllowsIt(string lines, bool isWarned) =>
+        WarningsOfArchive("/mnt/kvstore-test", lines).Should().MatchRegex(isWarned ? "^warning: --archive-url: .*ReadWritePaths=$" : "^$");
+
+    [Theory]
+    [InlineData("/home")]
+    [InlineData("/tmp")]
+    public void Archive_InAPlaceThatTheUnitHides_IsAWarning_AlsoWithADropIn(string place) =>
+        WarningsOfArchive(place + "/kvstore-test", "ReadWritePaths=HERE").Should().EndWith($"because it hides {place}; choose another place");
 
     [Theory]
     [InlineData("5k", 5000)]
@@ -133,5 +132,15 @@ public sealed class CheckTests : IDisposable
         // The file takes the place of the process's variables.
         var code = CheckCommand.Run(["--env-file", _folder.Combine("env")], new Dictionary<string, string> { ["ETCD_NAME"] = "shell" }, output);
         return (code, output.ToString());
+    }
+
+    private string WarningsOfArchive(string here, string lines)
+    {
+        Directory.CreateDirectory(_folder.Combine("unit.d"));
+        File.WriteAllText(_folder.Combine("unit.d/override.conf"), $"[Service]\n{lines.Replace("HERE", here, StringComparison.Ordinal)}\n");
+        var flags = ServerCommandLine.Read([$"--archive-url=file://{here}/archive"]);
+        var report = new CheckReport();
+        new PlaceCheck(ServerOptionsReader.Read(Settings.Join(flags, new Dictionary<string, string>())), _folder.Combine("unit"), report).CheckOutputs();
+        return string.Join('\n', report.Lines.Where(static line => line.StartsWith("warning: ", StringComparison.Ordinal)));
     }
 }

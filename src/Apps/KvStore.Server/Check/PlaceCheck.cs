@@ -13,6 +13,9 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
     /// <summary>The unit creates these, and makes all other directories read-only.</summary>
     private static readonly string[] _ofUnit = ["/var/lib/kvstore", "/var/log/kvstore"];
 
+    /// <summary>By ProtectHome= and PrivateTmp=. ReadWritePaths= opens nothing below them.</summary>
+    private static readonly string[] _hiddenByUnit = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+
     private readonly OsFileSystem _files = new();
     private readonly NodeOptions _given = NodeSetup.AsGiven(options);
 
@@ -115,7 +118,9 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         bool Contains(string outer) => (path + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
 
         var root = Array.Find(_ofUnit, Contains);
-        if (unitFile is not null && root is null && !ServiceUnit.WritablePaths(unitFile).Exists(Contains))
+        if (unitFile is not null && Array.Find(_hiddenByUnit, Contains) is { } hidden)
+            report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, because it hides {hidden}; choose another place");
+        else if (unitFile is not null && root is null && !ServiceUnit.WritablePaths(unitFile).Exists(Contains))
             report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, unless a drop-in file adds it to ReadWritePaths=");
         if (unitFile is not null && root is not null && !Directory.Exists(root) && (isCreated || path == root))
             return null;
