@@ -29,18 +29,21 @@ public sealed partial class PastedBlockTests
     public async Task EveryBlock_WhenACommandFails_StopsAndFails(string page)
     {
         foreach (var block in BlocksOf(page).SelectMany(blocks => blocks))
-        {
-            var whole = await RunAsync(block, "VERSION=1 REVISION=1 COUNT=5 FAILING=0");
-            whole.ExitCode.Should().Be(0, block);
-            whole.Calls.Should().NotBeEmpty(block);
-            for (var failing = 1; failing <= whole.Calls.Length; failing++)
-            {
-                var cut = await RunAsync(block, $"VERSION=1 REVISION=1 COUNT=5 FAILING={failing}");
-                cut.Calls.Should().Equal(whole.Calls[..failing]);
-                cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
-            }
-        }
+            await FailEachCommandAsync(block, "VERSION=1 REVISION=1 COUNT=5");
     }
+
+    /// <summary>The page's other blocks have one command or one pipeline, or only set variables.</summary>
+    [Theory]
+    [InlineData("install")]
+    [InlineData("check")]
+    [InlineData("replace")]
+    [InlineData("undo")]
+    [InlineData("backup")]
+    [InlineData("stop")]
+    [InlineData("restore")]
+    [InlineData("back")]
+    public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) => FailEachCommandAsync(
+        BlocksOf("docs/operations/KUBEADM.md")[name].Single(), "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c");
 
     [Theory]
     [InlineData(Kubernetes, "upgrade", "VERSION")]
@@ -62,6 +65,19 @@ public sealed partial class PastedBlockTests
 
     private static ILookup<string, string> BlocksOf(string page) =>
         Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, page))).ToLookup(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
+
+    private static async Task FailEachCommandAsync(string block, string variables)
+    {
+        var whole = await RunAsync(block, $"{variables} FAILING=0");
+        whole.ExitCode.Should().Be(0, block);
+        whole.Calls.Should().NotBeEmpty(block);
+        for (var failing = 1; failing <= whole.Calls.Length; failing++)
+        {
+            var cut = await RunAsync(block, $"{variables} FAILING={failing}");
+            cut.Calls.Should().Equal(whole.Calls[..failing]);
+            cut.ExitCode.Should().NotBe(0, cut.Calls[^1]);
+        }
+    }
 
     private static async Task<(int ExitCode, string[] Calls)> RunAsync(string block, string variables)
     {

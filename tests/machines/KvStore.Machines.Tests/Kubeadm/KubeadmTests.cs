@@ -149,8 +149,8 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         var variables = await cluster.PrepareRestoreAsync();
         await SpoilRestoreAsync(cluster.First, variables);
         await cluster.RunBlockAsync("restore", variables);
-        (await cluster.First.AttemptBlockAsync("restore", variables)).Errors.Should().Contain("Directory not empty");
         await cluster.StartPodsAsync();
+        (await cluster.First.AttemptBlockAsync("restore", variables)).Output.Should().EndWith("/done\n", "a repeat must not stop the member");
 
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         foreach (var node in cluster.Nodes)
