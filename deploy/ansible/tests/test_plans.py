@@ -65,6 +65,11 @@ class PlanTests(unittest.TestCase):
         with self.assertRaisesRegex(Failure, reason):
             self.plan(step, *hosts, **state)
 
+    def test_remove_says_that_a_machine_was_not_cleared(self):
+        plan = self.plan(membership.plan_remove, host(1), host(2), Host("m3", "h3", None), down=[3], kvstore_old="m3")
+        self.assertEqual(plan["retire"], [])
+        self.assertIn("m3 was not reached", plan["note"])
+
     def test_silent_machine_is_down_but_other_errors_end_the_playbook(self):
         def machine(**survey):
             return Site.of("m1", {"m1": {"kvstore_survey": survey}}).current.machine

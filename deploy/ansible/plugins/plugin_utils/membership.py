@@ -62,7 +62,14 @@ def plan_remove(site: Site) -> dict[str, Any]:
     old = site.host(site.text("kvstore_old"))
     cluster = Cluster(site)
     _check_leaver(cluster, old)
-    return site.new_plan(old=old.name, endpoints=cluster.endpoints, retire=[old.name] if old.machine else [])
+    return site.new_plan(old=old.name, endpoints=cluster.endpoints, **_retiring(old))
+
+
+def _retiring(old: Host) -> dict[str, Any]:
+    """A machine whose sudo is slow looks like one that is lost."""
+    if old.machine:
+        return {"retire": [old.name]}
+    return {"retire": [], "note": f"The machine of {old.name} was not reached. If it still exists, run the playbook remove for it later."}
 
 
 def _check_leaver(cluster: Cluster, host: Host) -> None:
@@ -92,7 +99,7 @@ def plan_replace(site: Site) -> dict[str, Any]:
         raise Failure(f"{new.name} votes already; to remove {old.name}, run the playbook remove")
     if leaving is None:
         _check_leaver(cluster, old)
-    return _joining(site, cluster, [new], old=old.name, replaces=old.name if leaving else "", retire_first=[], retire=[old.name] if old.machine else [])
+    return _joining(site, cluster, [new], old=old.name, replaces=old.name if leaving else "", retire_first=[], **_retiring(old))
 
 
 def _plan_in_place(site: Site, cluster: Cluster, host: Host) -> dict[str, Any]:
