@@ -12,7 +12,7 @@ public interface IReplies<TReply>
 
     /// <summary>
     /// The request is accepted, and its duration depends on the size of the data. From now on, the wait ends only at the caller's
-    /// own deadline or when the member stops.
+    /// own deadline, when the caller leaves, or when the member stops.
     /// </summary>
     void Prolong(RequestId request);
 }

@@ -78,7 +78,7 @@ public sealed class NodeCalls
         call?.MayHaveEffect = true;
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
-        return Await(call, id, reply);
+        return Await(call, id, reply, mayBeProlonged: kind == CommandKind.Compaction);
     }
 
     private static ReadOnlySpan<byte> Encode(in Caller caller)
@@ -103,12 +103,12 @@ public sealed class NodeCalls
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, EtcdErrors.TooManyRequests);
-        return Await(call, id, reply);
+        return Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv or NodeRequest.AwaitSweepRequest);
     }
 
     /// <summary>
-    /// Merges the store's files to make them as small as possible. Merges run one after another, on a thread of their own. Only the
-    /// caller's deadline or a stop of the server ends the waiting.
+    /// Merges the store's files to make them as small as possible. Merges run one after another, on a thread of their own. The waiting has no
+    /// time limit of the server.
     /// </summary>
     public ValueTask<Reply> MergeStoreAsync(GrpcCall call)
     {
@@ -117,7 +117,7 @@ public sealed class NodeCalls
         _calls.Prolong(id);
         lock (_merges)
             _lastMerge = _lastMerge.ContinueWith(_ => MergeStore(id), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
-        return Await(call, id, reply);
+        return Await(call, id, reply, mayBeProlonged: true);
     }
 
     private void MergeStore(RequestId id)
@@ -142,14 +142,13 @@ public sealed class NodeCalls
         }
     }
 
-    private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply)
+    private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool mayBeProlonged)
     {
-        // Without a deadline the caller's cancellation is not observed, because it would cost a registration for each call. The reply, the
-        // server's time limit or its stop ends the waiting.
-        return call?.Timeout is null ? reply : AwaitWithDeadlineAsync(call, id, reply);
+        // To observe the caller's cancellation costs a registration. A call without a deadline saves it if the server's time limit applies.
+        return call is null || (call.Timeout is null && !mayBeProlonged) ? reply : AwaitUnlessCanceledAsync(call, id, reply);
     }
 
-    private async ValueTask<Reply> AwaitWithDeadlineAsync(GrpcCall call, RequestId id, ValueTask<Reply> reply)
+    private async ValueTask<Reply> AwaitUnlessCanceledAsync(GrpcCall call, RequestId id, ValueTask<Reply> reply)
     {
         var registration = call.CancellationToken.UnsafeRegister(
             static state =>
