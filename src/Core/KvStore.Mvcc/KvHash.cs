@@ -29,7 +29,7 @@ public sealed class KvHash
         _anyKept = KeepsAny(view, revision);
     }
 
-    /// <summary>The hash. It is complete when <see cref="Next"/> has returned true.</summary>
+    /// <summary>The hash. It is complete when <see cref="Next(int)"/> has returned true.</summary>
     public uint Value { get; private set; }
 
     /// <summary>The hashed revision.</summary>
@@ -39,19 +39,23 @@ public sealed class KvHash
     public long CompactRevision => _view.Compacted == Revision.Zero ? -1 : _view.Compacted.Value;
 
     /// <summary>Hashes a limited number of stored revisions. True when all are hashed.</summary>
-    public bool Next(int revisionsMax)
+    public bool Next(int revisionsMax) => Next(revisionsMax, long.MaxValue);
+
+    /// <summary>As <see cref="Next(int)"/>, but also ends with the revision that reaches <paramref name="bytesMax"/>.</summary>
+    public bool Next(int revisionsMax, long bytesMax)
     {
         Span<byte> first = stackalloc byte[StoreKeys.RevisionKeyBytes];
         Span<byte> end = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(first, _next);
         StoreKeys.WriteRevisionKey(end, new ItemRevision(Revision.Next, 0));
         using var scan = _store.Scan(first, end);
-        for (var i = 0; i < revisionsMax; i++)
+        for (var (count, bytes) = (0, 0L); count < revisionsMax && bytes < bytesMax; count++)
         {
             if (!scan.MoveNext())
                 return true;
             var revision = StoreKeys.ReadRevisionKey(scan.Key);
             Add(revision, scan.Value);
+            bytes += scan.Value.Length;
             _next = revision with { Sub = revision.Sub + 1 };
         }
 

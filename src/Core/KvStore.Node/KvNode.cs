@@ -69,7 +69,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             backgroundTo,
             new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
             new SnapshotReceiver(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
-            new KvHashQueue(platform.Replies),
+            new KvHashQueue(options, platform.Replies),
             new StoreCopies(options, restored.Catalog, platform.Replies))
         {
             Meter = Vitals.Background,

@@ -200,6 +200,12 @@ public sealed record NodeOptions
     /// <summary>The number of revisions in one step of a hash, so that snapshots and flushes do not wait long.</summary>
     public int HashRevisionsMax { get; init; } = 4_096;
 
+    /// <summary>The bytes of values in one step of a hash. So many revisions of the largest values would take seconds.</summary>
+    public int HashBytesMax { get; init; } = 16 << 20;
+
+    /// <summary>Hashes that wait for their turn. Tools ask for one at a time, and each reads the whole store.</summary>
+    public int WaitingHashesMax { get; init; } = 1_024;
+
     /// <summary>How long a store that a snapshot replaced stays open for calls that were about to read it.</summary>
     public TimeSpan OldStoreGrace { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -302,9 +308,9 @@ public sealed record NodeOptions
     {
         Check.That(DataDirectory.Length > 0, "DataDirectory is not empty");
         Check.That(TickInterval > TimeSpan.Zero && ElectionTicks > 1, "TickInterval is positive, and an election timeout has at least two ticks");
-        Check.That(CommandBytesMax > 0 && HeldProposalsMax > 0 && WaitingReadsMax > 0 && ReadQuestionsMax > 0, "the limits for proposals and reads are positive");
+        Check.That(CommandBytesMax > 0 && HeldProposalsMax > 0 && WaitingReadsMax > 0 && ReadQuestionsMax > 0 && WaitingHashesMax > 0, "the limits for proposals and reads are positive");
         Check.That(SnapshotChunkBytes > 0 && SnapshotChunkBytesMax >= SnapshotChunkBytes && SnapshotWindowChunks > 0 && SnapshotSendsMax > 0 && StoreCopiesMax > 0, "the limits for snapshots are positive");
-        Check.That(SweepVersionsMax > 0 && HashRevisionsMax > 0 && RevokesAtOnceMax > 0, "the limits for one step of work are positive");
+        Check.That(SweepVersionsMax > 0 && HashRevisionsMax > 0 && HashBytesMax > 0 && RevokesAtOnceMax > 0, "the limits for one step of work are positive");
         Check.That(PublishRetryInterval > TimeSpan.Zero, "PublishRetryInterval is positive");
         Check.That(SweepPause >= TimeSpan.Zero, "SweepPause is not negative");
     }

@@ -135,6 +135,20 @@ public sealed class KvHashTests
         HashOf(view, at: 5, slice: 10).Should().Be(1746607079u);
     }
 
+    [Fact]
+    public void Step_OverLargeValues_EndsAtItsBytes()
+    {
+        var store = MvccStore.Open(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        for (var i = 0; i < 7; i++)
+            PutAlone(store, "a"u8, new byte[1000]);
+        using var view = store.OpenView();
+        var hash = view.BeginHash(Revision.Zero);
+
+        Enumerable.Range(0, 3).Select(_ => hash.Next(revisionsMax: 100, bytesMax: 2500)).Should().Equal(false, false, true);
+
+        hash.Value.Should().Be(HashOf(view, at: 8, slice: 100));
+    }
+
     private static void PutAlone(MvccStore store, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         store.Writer.BeginTxn();

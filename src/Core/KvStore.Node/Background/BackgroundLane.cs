@@ -63,7 +63,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         foreach (var message in batch)
             Handle(message);
         _sender.Advance(_now);
-        _hashes.Advance(_options.HashRevisionsMax);
+        _hashes.Advance(_store.Mvcc);
         if (_hashes.HasWork && !_continues)
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
         _to.Consensus.Flush();
@@ -130,7 +130,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         switch (request)
         {
             case NodeRequest.HashKv hash:
-                _hashes.Add(id, hash.At, _store.Mvcc);
+                _hashes.Add(id, hash.At);
                 break;
             case NodeRequest.HashState state:
                 _hashes.States.Answer(id, state.Id);

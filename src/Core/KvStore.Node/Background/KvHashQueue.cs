@@ -7,56 +7,88 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>Hashes of the key space that clients requested (HashKV). They are computed one after the other, in small steps.</summary>
-internal sealed class KvHashQueue(IReplies<Reply> replies)
+/// <remarks>
+/// No compaction ends while an older view is open. So a hash opens its view only when its turn comes, and ends when its caller leaves.
+/// </remarks>
+internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
 {
     // Field numbers of HashKVResponse.
     private const int HashField = 2;
     private const int CompactRevisionField = 3;
     private const int HashRevisionField = 4;
 
-    private readonly Queue<(RequestId Request, MvccView View, KvHash Hash)> _jobs = new();
+    private readonly Queue<(RequestId Request, Revision At)> _waiting = new();
+    private Job? _running;
 
     /// <summary>The hashes that members requested from each other. They advance with the same steps.</summary>
     public StateHashes States { get; } = new(replies);
 
-    public bool HasWork => _jobs.Count > 0 || States.HasWork;
+    public bool HasWork => _running is not null || _waiting.Count > 0 || States.HasWork;
 
-    public void Add(RequestId request, Revision at, MvccStore store)
+    public void Add(RequestId request, Revision at)
+    {
+        if (_waiting.Count >= options.WaitingHashesMax)
+        {
+            replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));
+            return;
+        }
+
+        _waiting.Enqueue((request, at));
+        replies.Prolong(request);
+    }
+
+    /// <summary>Continues the first hash by one step.</summary>
+    public void Advance(MvccStore store)
+    {
+        States.Advance(options.HashRevisionsMax, options.HashBytesMax);
+        if (_running is not null && !options.Applier.IsAwaitedHere(_running.Request))
+            EndRunning();
+        while (_running is null && _waiting.TryDequeue(out var next))
+        {
+            if (options.Applier.IsAwaitedHere(next.Request))
+                _running = Begin(next.Request, next.At, store);
+        }
+
+        if (_running is null || !_running.Hash.Next(options.HashRevisionsMax, options.HashBytesMax))
+            return;
+        Answer(_running);
+        EndRunning();
+    }
+
+    public void Close()
+    {
+        States.Close();
+        EndRunning();
+    }
+
+    /// <summary>Null if the request was refused.</summary>
+    private Job? Begin(RequestId request, Revision at, MvccStore store)
     {
         var view = store.OpenView();
         var error = at > view.Current ? EtcdErrors.FutureRevision
             : at > Revision.Zero && at < view.Compacted ? EtcdErrors.Compacted
             : null;
         if (error is null)
-        {
-            _jobs.Enqueue((request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero)));
-            replies.Prolong(request);
-            return;
-        }
-
+            return new Job(request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero));
         replies.Complete(request, new Reply { Request = request, Error = error, Revision = view.Current });
         view.Dispose();
+        return null;
     }
 
-    /// <summary>Continues the first hash by one step.</summary>
-    public void Advance(int revisionsMax)
+    private void Answer(Job job)
     {
-        States.Advance(revisionsMax);
-        if (!_jobs.TryPeek(out var job) || !job.Hash.Next(revisionsMax))
-            return;
-        _jobs.Dequeue();
         var body = new ByteWriter(32);
         body.WriteInt64Field(HashField, job.Hash.Value);
         body.WriteInt64Field(CompactRevisionField, job.Hash.CompactRevision);
         body.WriteInt64Field(HashRevisionField, job.Hash.Revision.Value);
         replies.Complete(job.Request, new Reply { Request = job.Request, Body = body.WrittenMemory, Revision = job.View.Current });
-        job.View.Dispose();
     }
 
-    public void Close()
+    private void EndRunning()
     {
-        States.Close();
-        while (_jobs.TryDequeue(out var job))
-            job.View.Dispose();
+        _running?.View.Dispose();
+        _running = null;
     }
+
+    private sealed record Job(RequestId Request, MvccView View, KvHash Hash);
 }

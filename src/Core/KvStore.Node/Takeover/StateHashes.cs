@@ -44,9 +44,9 @@ internal sealed class StateHashes(IReplies<Reply> replies)
     }
 
     /// <summary>Continues the first unfinished hash by one step.</summary>
-    public void Advance(int revisionsMax)
+    public void Advance(int revisionsMax, int bytesMax)
     {
-        if (_jobs.Find(static job => job.Result is null) is not { } job || !job.Keys.Next(revisionsMax))
+        if (_jobs.Find(static job => job.Result is null) is not { } job || !job.Keys.Next(revisionsMax, bytesMax))
             return;
         var hash = new Protocol.Commands.StateHash
         {

@@ -1,0 +1,70 @@
+using Google.Protobuf;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>A hash reads the whole store, and no compaction ends meanwhile. So hashes that wait must cost nothing.</summary>
+public sealed class HashQueueTests
+{
+    private const int Versions = 100;
+    private const int HashesMax = 20;
+
+    private readonly HashSet<RequestId> _gone = [];
+    private readonly TestCluster _cluster;
+    private readonly TestMember _member;
+
+    public HashQueueTests()
+    {
+        _cluster = TestCluster.Found(1, seed: 7, options => options with
+        {
+            HashRevisionsMax = 1,
+            WaitingHashesMax = HashesMax,
+            Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
+        });
+        _member = _cluster.Leader();
+        for (var i = 0; i < Versions; i++)
+            _cluster.AwaitOk(_member, _member.Put("a", "1"));
+    }
+
+    [Fact]
+    public void Hashes_WhoseCallersHaveGone_AreNotFinished()
+    {
+        var hashes = Ask(3);
+        _cluster.Until(() => _member.Answers.Prolonged.IsSupersetOf(hashes), "all hashes wait");
+
+        _gone.UnionWith(hashes[..2]);
+
+        _cluster.AwaitOk(_member, hashes[2]);
+        hashes[..2].Should().NotContain(hash => IsAnswered(hash));
+        _cluster.AwaitOk(_member, Compact());
+    }
+
+    [Fact]
+    public void Hash_ThatWaits_KeepsNoCompactedVersions()
+    {
+        var hashes = Ask(HashesMax);
+
+        _cluster.AwaitOk(_member, Compact());
+
+        HashKVResponse.Parser.ParseFrom(_cluster.AwaitOk(_member, hashes[^1]).Body.Span).CompactRevision.Should().Be(Versions);
+    }
+
+    [Fact]
+    public void Hash_BeyondTheLimit_IsRefused()
+    {
+        var hashes = Ask(HashesMax + 2);
+
+        _cluster.Await(_member, hashes[^1]).Error.Should().Be(EtcdErrors.TooManyRequests);
+        _cluster.AwaitOk(_member, hashes[HashesMax - 1]);
+    }
+
+    private RequestId[] Ask(int count) =>
+        [.. Enumerable.Range(0, count).Select(_ => _member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero))))];
+
+    private bool IsAnswered(RequestId request) => _member.Answers.TryGet(request, out _);
+
+    private RequestId Compact() => _member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = Versions, Physical = true }.ToByteArray());
+}
