@@ -61,6 +61,33 @@ public sealed class EntryReadingTests
         Invoking(() => Read(log, new LogIndex(1))).Should().ThrowExactly<StorageException>().WithMessage("*damaged*entry 2 cannot be read");
     }
 
+    [Fact]
+    public void Start_CopiesOnlyTheEntriesThatItKeeps()
+    {
+        const int LogBytes = 20_000_000;
+        var fixture = new LogFixture(seed: 1, segmentBytes: 32 << 20);
+        fixture.Options = fixture.Options with { LoadedBytesMax = LogBytes / 100 };
+        using (var log = fixture.Open())
+        {
+            for (ulong first = 1; first < 1000; first += 10)
+                log.Append(LogFixture.State(1, commit: first), LogFixture.Entries(first, 10, 1, LogBytes / 1000));
+            log.Sync();
+        }
+
+        // The second sync proves the first, so that the start does not write the log again.
+        using (var log = fixture.Open())
+        {
+            log.Append(LogFixture.State(1, commit: 1000), []);
+            log.Sync();
+        }
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        using var opened = fixture.Open();
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).Should().BeLessThan(LogBytes / 4);
+        fixture.Recovered.Entries[^1].Index.Value.Should().Be(1000);
+    }
+
     private static List<LogEntry> Read(WriteAheadLog log, LogIndex from)
     {
         var read = new List<LogEntry>();

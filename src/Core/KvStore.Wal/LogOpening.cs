@@ -41,7 +41,7 @@ internal sealed class LogOpening
     public WalRecovery Run(List<SegmentName> names)
     {
         ReadAll(NewestRun(names));
-        var recovery = _replay.Finish(_tail.TornBytes);
+        var recovery = _replay.Finish(_directory, _tail.TornBytes);
         if (_options.Identity is { } expected && expected != recovery.Identity)
             throw new StorageException(StorageFailure.Corrupt, $"the log belongs to {recovery.Identity}, not to {expected}");
         foreach (var name in _stale)

@@ -8,9 +8,13 @@ namespace KvStore.Wal;
 /// Rebuilds the log from its records, in the order they were written. Every record that arrives here has a valid checksum. So a
 /// record that contradicts earlier ones means damage or a defect, never a torn write. The log is then refused with the file and the offset.
 /// </summary>
+/// <remarks>
+/// It keeps no data of entries. Only the end of the log shows which of them are needed, and the collector would move all others
+/// several times before they are dropped.
+/// </remarks>
 internal sealed class Replay(long loadedBytesMax)
 {
-    private readonly List<LogEntry> _entries = [];
+    private readonly List<EntryHead> _entries = [];
     private LogIndex _first = new(1);
 
     // Below _first if entries were unloaded.
@@ -53,8 +57,8 @@ internal sealed class Replay(long loadedBytesMax)
         _inFirstSegment = false;
     }
 
-    /// <summary>The contents of the log, after the last segment.</summary>
-    public WalRecovery Finish(long repairedBytes)
+    /// <summary>The contents of the log, after the last segment. Reads the entries that it returns from the directory.</summary>
+    public WalRecovery Finish(LogDirectory directory, long repairedBytes)
     {
         Check.That(Identity is not null, "a log has a head");
         var start = _unloaded.Index > Snapshot.Index ? new WalSnapshot(_unloaded.Index, _unloaded.Term, default) : Snapshot;
@@ -70,10 +74,18 @@ internal sealed class Replay(long loadedBytesMax)
             HardState = Completed(),
             Start = start,
             Mark = Snapshot.Index,
-            Entries = _entries,
+            Entries = Load(directory),
             WasEmpty = false,
             RepairedBytes = repairedBytes,
         };
+    }
+
+    private List<LogEntry> Load(LogDirectory directory)
+    {
+        var loaded = new List<LogEntry>(_entries.Count);
+        while (loaded.Count < _entries.Count)
+            EntryReading.ReadRun(directory, Places, _entries[loaded.Count].Index, Last, loaded);
+        return loaded;
     }
 
     // Entries are written before the hard state of the same batch. If a crash kept only the entries, no other member has been sent
@@ -150,7 +162,7 @@ internal sealed class Replay(long loadedBytesMax)
 
     private void OnEntry(ReadOnlySpan<byte> payload)
     {
-        var entry = EntryOf(payload);
+        var entry = HeadOf(payload);
         var (term, index) = (entry.Term, entry.Index);
         MustBeSensible(index);
         if (index <= Snapshot.Index || index <= _unloaded.Index || index > Last.Next)
@@ -169,12 +181,17 @@ internal sealed class Replay(long loadedBytesMax)
         Places.Add(index, _segment, _offset);
     }
 
-    public static LogEntry EntryOf(ReadOnlySpan<byte> payload) => new(
-        new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), (LogEntryKind)payload[1],
-        LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
+    public static LogEntry EntryOf(ReadOnlySpan<byte> payload)
+    {
+        var head = HeadOf(payload);
+        return new LogEntry(head.Term, head.Index, (LogEntryKind)payload[1], LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
+    }
+
+    private static EntryHead HeadOf(ReadOnlySpan<byte> payload) =>
+        new(new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), payload.Length - RecordBuffer.EntryPrefixBytes);
 
     // With the head of its array, and its places in this list and in raft's.
-    private static long MemoryOf(in LogEntry entry) => entry.Data.Length + 128;
+    private static long MemoryOf(in EntryHead entry) => entry.DataBytes + 128L;
 
     private void Remove(int start, int count)
     {
@@ -226,4 +243,6 @@ internal sealed class Replay(long loadedBytesMax)
     private static ulong Number(ReadOnlySpan<byte> payload, int at) => BinaryPrimitives.ReadUInt64LittleEndian(payload[at..]);
 
     private StorageException Damaged(string what) => WalErrors.Damaged(_file, _offset, what);
+
+    private readonly record struct EntryHead(Term Term, LogIndex Index, int DataBytes);
 }
