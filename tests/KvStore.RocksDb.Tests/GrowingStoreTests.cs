@@ -22,7 +22,8 @@ public sealed class GrowingStoreTests : IDisposable
 
     [Theory]
     [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
-    [InlineData(8, int.MaxValue, 0, 8, 24, 40)]
+    [InlineData(16, int.MaxValue, 0, 12, 28, 44)]
+    [InlineData(32, int.MaxValue, 0, 8, 24, 40)]
     [InlineData(64, int.MaxValue, 0, 4, 20, 36)]
     [InlineData(4, 32, 16, 12, 28, 32)]
     [InlineData(4, 6, 3, 3, 5, 6)]

@@ -6,8 +6,11 @@ namespace KvStore.RocksDb;
 /// <param name="Stopping">With so many, writes wait for the merge.</param>
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
-    /// <summary>A merge rewrites all of a small store. With four tables of 4 MiB, that took a tenth of the processor time at full load.</summary>
-    private const long MergedBytes = 64L << 20;
+    /// <summary>
+    /// Four tables of the full size. Each merge rewrites the rows of all keys, and a small store as a whole. With four tables of 4 MiB, that
+    /// took a tenth of the processor time at full load.
+    /// </summary>
+    private const long MergedBytes = 256L << 20;
 
     /// <summary>RocksDB's default.</summary>
     private const int MergedMin = 4;
