@@ -135,12 +135,7 @@ public sealed class BudgetTests
         await CompactAsync(channel, deleted.Header.Revision);
         await EventuallyAsync(async () =>
         {
-            foreach (var alarm in (await CallAsync(channel, "Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser)).Alarms)
-            {
-                var disarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
-                await CallAsync(channel, "Maintenance/Alarm", disarm, AlarmResponse.Parser);
-            }
-
+            await DisarmAsync(channel);
             return await PutAsync(channel, "again", ByteString.Empty);
         });
     }

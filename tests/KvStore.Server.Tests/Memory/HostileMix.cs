@@ -6,6 +6,7 @@ using System.Text;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 using static KvStore.Server.Tests.SmallCluster;
@@ -70,12 +71,31 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
 
             await Task.WhenAll(loads);
             cluster.AssertAllLive();
-            var revision = (await EventuallyAsync(() => PutAsync(_channels[member], "round", ByteString.Empty))).Header.Revision;
+            var revision = (await EventuallyAsync(() => EndRoundAsync(_channels[member]))).Header.Revision;
             // The last round stays in the history, for watchers that begin in the past.
-            await TryAsync("compact", () => CompactAsync(_channels[member], _compacted = before));
+            await TryAsync("compact", () => CompactAsync(_channels[member], _compacted = Math.Max(_compacted, before)));
             before = revision;
         }
     }
+
+    /// <summary>On a fast machine, the versions of one round fill the memory for keys. The manual's steps must then help.</summary>
+    private async Task<PutResponse> EndRoundAsync(GrpcChannel channel)
+    {
+        try
+        {
+            return await PutAsync(channel, "round", ByteString.Empty);
+        }
+        catch (GrpcException full) when (full.Status.Message == EtcdErrors.NoSpace.Text)
+        {
+            var deleted = await DeleteLeasedAsync(channel);
+            await TryAsync("compact when full", () => CompactAsync(channel, _compacted = deleted.Header.Revision));
+            await DisarmAsync(channel);
+            throw;
+        }
+    }
+
+    private static Task<DeleteRangeResponse> DeleteLeasedAsync(GrpcChannel channel) =>
+        CallAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("leased/"), RangeEnd = Bytes("leased0") }, DeleteRangeResponse.Parser);
 
     private Task WriteLargeAsync(Round round) => RepeatAsync(round, "write", 40, (channel, chance) =>
         PutAsync(channel, $"large/{chance.Next(24)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..chance.Next(20_000, Large)])));
@@ -141,7 +161,7 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
         RepeatAsync(round, "empty", 1, static async (channel, _) =>
         {
             await Task.WhenAll(Enumerable.Range(0, 100).Select(part => LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(0, 100 * part, keyBytes: 20))));
-            await CallAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("leased/"), RangeEnd = Bytes("leased0") }, DeleteRangeResponse.Parser);
+            await DeleteLeasedAsync(channel);
         }));
 
     /// <summary>These calls end at once, but their requests never do.</summary>

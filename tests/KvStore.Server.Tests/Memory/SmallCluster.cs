@@ -60,6 +60,15 @@ internal sealed class SmallCluster : IDisposable
     public static Task CompactAsync(GrpcChannel channel, long revision) =>
         CallAsync(channel, "KV/Compact", new CompactionRequest { Revision = revision, Physical = true }, CompactionResponse.Parser);
 
+    public static async Task DisarmAsync(GrpcChannel channel)
+    {
+        foreach (var alarm in (await CallAsync(channel, "Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser)).Alarms)
+        {
+            var disarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+            await CallAsync(channel, "Maintenance/Alarm", disarm, AlarmResponse.Parser);
+        }
+    }
+
     public static async Task<TResponse> CallAsync<TRequest, TResponse>(GrpcChannel channel, string method, TRequest request, MessageParser<TResponse> parser)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> => await channel.UnaryAsync("/etcdserverpb." + method, request, parser, Patient);
