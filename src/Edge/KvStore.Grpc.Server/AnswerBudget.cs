@@ -64,7 +64,7 @@ public sealed class AnswerBudget
     /// <summary>Writes the answer to a plain HTTP request. A large answer is counted until the client has read it.</summary>
     public async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> body)
     {
-        var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, http.Abort) : null;
+        var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, new UnreadAnswer(http).GiveUp) : null;
         try
         {
             await AnswerTurns.WriteAsync(http.Response.BodyWriter, body, held, http.RequestAborted).ConfigureAwait(false);

@@ -175,7 +175,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         if (bytes <= AnswerTurns.Bytes)
             return true;
         if (Answer is null)
-            return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), GiveUp())) is not null;
+            return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp)) is not null;
         _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
         return true;
     }
@@ -183,7 +183,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>Waits until there is memory for an answer of this size. False if that takes longer than <paramref name="limit"/>.</summary>
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {
-        Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), GiveUp(), limit, CancellationToken).ConfigureAwait(false);
+        Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp, limit, CancellationToken).ConfigureAwait(false);
         return Answer is not null;
     }
 
@@ -285,7 +285,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal void OnLargeAnswer(long bytes)
     {
         if (Answer is null)
-            Answer = _middleware.Options.Answers.Take(MemoryOf(bytes), GiveUp());
+            Answer = _middleware.Options.Answers.Take(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp);
         else if (Answer.Bytes < MemoryOf(bytes))
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }

@@ -1,0 +1,58 @@
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Server.Tests.SmallCluster;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>A frozen client has asked for several times the heap, and reads nothing from its socket. Others must still get large answers.</summary>
+public sealed class FrozenClientTests
+{
+    [Fact]
+    public async Task Ranges_ThatAreNotRead_DoNotKeepTheMemoryForAnswers()
+    {
+        using var cluster = await StartAsync([128]);
+        await PutAsync(cluster.Connect(0), "a", Noise(400_000));
+
+        var range = await AskBehindUnreadAsync(cluster, "KV/Range", new RangeRequest { Key = Bytes("a") }, RangeResponse.Parser);
+
+        range.Kvs.Should().ContainSingle();
+    }
+
+    [Fact]
+    public async Task ListsOfKeys_ThatAreNotRead_DoNotKeepTheMemoryForAnswers()
+    {
+        const int Keys = 40_000;
+        using var cluster = await StartAsync([128]);
+        var channel = cluster.Connect(0);
+        var lease = await LargeEffectTests.GrantAsync(channel, seconds: 3600);
+        for (var key = 0; key < Keys; key += 100)
+            await LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(lease, key, keyBytes: 20));
+
+        var list = await AskBehindUnreadAsync(
+            cluster, "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease, Keys = true }, LeaseTimeToLiveResponse.Parser);
+
+        list.Keys.Count.Should().Be(Keys);
+    }
+
+    private static async Task<TResponse> AskBehindUnreadAsync<TRequest, TResponse>(
+        SmallCluster cluster, string method, TRequest request, MessageParser<TResponse> parser)
+        where TRequest : class, IMessage<TRequest>
+        where TResponse : class, IMessage<TResponse>
+    {
+        using var wire = await Http2Wire.TryConnectAsync(cluster.Members[0].ClientPort);
+        var calls = Enumerable.Range(0, 300).SelectMany(call => Http2Wire.Call((2 * call) + 1, "/etcdserverpb." + method, request.ToByteArray()));
+        (await wire!.SendAsync([.. Http2Wire.Hello, .. calls], CancellationToken.None)).Should().BeTrue();
+        var channel = cluster.Connect(0);
+        try
+        {
+            // The first may overtake the others.
+            await EventuallyAsync(() => CallAsync(channel, method, request, parser));
+            return await EventuallyAsync(() => CallAsync(channel, method, request, parser));
+        }
+        finally
+        {
+            cluster.AssertAllLive();
+        }
+    }
+}
