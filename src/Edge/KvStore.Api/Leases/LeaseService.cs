@@ -24,6 +24,7 @@ internal sealed class LeaseService(
     private const int RenewalsAtOnceMax = 128;
 
     private readonly long _ttlSecondsMin = LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval);
+    private readonly LongLeaseAnswers _lists = new(node, options);
 
     /// <summary>Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.</summary>
     public ServerServiceDefinition BindKeepAlive()
@@ -57,9 +58,11 @@ internal sealed class LeaseService(
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
-        var identity = await calls.Identity.IdentifyAsync(GrpcCall.Of(context)).ConfigureAwait(false);
+        var call = GrpcCall.Of(context);
+        var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = (await leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken).ConfigureAwait(false)).OrThrow();
+        ValueTask<Reply> AskAsync() => leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken);
+        var reply = (await _lists.OfLeaseAsync(call, request.Keys, AskAsync).ConfigureAwait(false)).OrThrow();
         var response = LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
         response.Header = headers.Current();
         response.ID = request.ID;
@@ -71,7 +74,7 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = (await calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller)).ConfigureAwait(false)).OrThrow();
+        var reply = (await _lists.OfLeasesAsync(call, () => calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))).ConfigureAwait(false)).OrThrow();
         using var view = node.OpenView();
         return headers.Complete(LeaseLeasesResponse.Parser, view.Current, reply.Body);
     }
