@@ -46,6 +46,44 @@ public sealed class AbandonedCallTests
         merged.Set();
     }
 
+    [Fact]
+    public async Task Merges_ThatWait_AreMadeOnce()
+    {
+        var (calls, merges) = (new PendingCalls(_options), 0);
+        using var merged = new ManualResetEventSlim();
+        await using var host = await ApiHost.ServeAsync(new InstantNode(calls), calls, _options);
+        host.Member.Merging = () =>
+        {
+            Interlocked.Increment(ref merges);
+            merged.Wait(Patience);
+        };
+        Task DefragmentAsync(int _) => host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
+        var first = DefragmentAsync(0);
+        await UntilAsync(() => Volatile.Read(ref merges) == 1);
+        var later = Enumerable.Range(1, 20).Select(DefragmentAsync).ToArray();
+        await UntilAsync(() => calls.Count == 21);
+
+        merged.Set();
+
+        await Task.WhenAll([first, .. later]).WaitAsync(Patience);
+        merges.Should().BeInRange(2, 10, "a call that is counted may not have asked for its merge yet");
+    }
+
+    [Fact]
+    public async Task Hash_WhosePeerLeaves_IsNoLongerAwaited()
+    {
+        var calls = new PendingCalls(_options);
+        await using var host = await ApiHost.ServeAsync(new InstantNode(calls) { HoldsReplies = true }, calls, _options);
+        using var leaving = new CancellationTokenSource();
+        var hash = host.Services.PeerCalls.AnswerAsync("hashkv", default, leaving.Token).AsTask();
+        calls.Count.Should().Be(1);
+
+        await leaving.CancelAsync();
+
+        calls.Count.Should().Be(0);
+        await Awaiting(() => hash).Should().ThrowAsync<GrpcException>();
+    }
+
     private static async Task LeaveAsync(ApiHost host, string method, byte[] request, Func<bool> hasBegun)
     {
         using var leaving = new CancellationTokenSource();

@@ -61,6 +61,26 @@ public sealed class HashQueueTests
         _cluster.AwaitOk(_member, hashes[HashesMax - 1]);
     }
 
+    [Fact]
+    public void Hashes_WhoseCallersHaveGone_TakeNoPlaceFromOthers()
+    {
+        var hashes = Ask(HashesMax + 2);
+        _gone.UnionWith(hashes[1..]);
+
+        _cluster.AwaitOk(_member, Ask(1)[0]);
+    }
+
+    [Fact]
+    public void Copy_WhoseCallerHasGone_IsNotMade()
+    {
+        var copy = new StoreCopy();
+        _member.Call((node, id) => _gone.Add(id) && node.TryAsk(id, new NodeRequest.CopyStore(copy)));
+
+        _cluster.AwaitOk(_member, Ask(1)[0]);
+
+        copy.Store.Should().BeNull();
+    }
+
     private RequestId[] Ask(int count) =>
         [.. Enumerable.Range(0, count).Select(_ => _member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero))))];
 

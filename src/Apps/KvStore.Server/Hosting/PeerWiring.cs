@@ -54,7 +54,7 @@ internal sealed class ServerPeerCalls(PeerNetwork network) : IPeerCalls
     public static void Handle(PeerNetwork network, PeerCalls calls)
     {
         foreach (var method in PeerCalls.Methods)
-            network.Handle(method, (_, request, _) => calls.AnswerAsync(method, request));
+            network.Handle(method, (_, request, ended) => calls.AnswerAsync(method, request, ended));
     }
 
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>

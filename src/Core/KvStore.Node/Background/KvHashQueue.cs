@@ -17,7 +17,7 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     private const int CompactRevisionField = 3;
     private const int HashRevisionField = 4;
 
-    private readonly Queue<(RequestId Request, Revision At)> _waiting = new();
+    private readonly List<(RequestId Request, Revision At)> _waiting = [];
     private Job? _running;
 
     /// <summary>The hashes that members requested from each other. They advance with the same steps.</summary>
@@ -28,12 +28,14 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     public void Add(RequestId request, Revision at)
     {
         if (_waiting.Count >= options.WaitingHashesMax)
+            _waiting.RemoveAll(waiting => !options.Applier.IsAwaitedHere(waiting.Request));
+        if (_waiting.Count >= options.WaitingHashesMax)
         {
             replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));
             return;
         }
 
-        _waiting.Enqueue((request, at));
+        _waiting.Add((request, at));
         replies.Prolong(request);
     }
 
@@ -43,8 +45,9 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
         States.Advance(options.HashRevisionsMax, options.HashBytesMax);
         if (_running is not null && !options.Applier.IsAwaitedHere(_running.Request))
             EndRunning();
-        while (_running is null && _waiting.TryDequeue(out var next))
+        while (_running is null && _waiting is [var next, ..])
         {
+            _waiting.RemoveAt(0);
             if (options.Applier.IsAwaitedHere(next.Request))
                 _running = Begin(next.Request, next.At, store);
         }

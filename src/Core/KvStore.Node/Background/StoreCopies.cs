@@ -12,6 +12,9 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
 
     public void Make(RequestId request, StoreCopy copy, OpenStore of)
     {
+        // A copy takes several syncs. The archive asks without an ID.
+        if (!request.IsNone && !options.Applier.IsAwaitedHere(request))
+            return;
         if (_out.Count >= options.StoreCopiesMax)
         {
             replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));

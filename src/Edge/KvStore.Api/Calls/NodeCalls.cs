@@ -1,6 +1,5 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.StateMachine;
@@ -25,14 +24,14 @@ public sealed class NodeCalls
     private readonly RequestIds _ids;
     private readonly IPeerCalls _peers;
     private readonly ApiOptions _options;
-    private readonly Lock _merges = new();
-    private Task _lastMerge = Task.CompletedTask;
+    private readonly StoreMerges _merges;
 
     public NodeCalls(IKvNode node, PendingCalls calls, RequestIds ids, IPeerCalls peers, ApiOptions options, CallerSecurity security)
     {
         _node = node;
         _calls = calls;
         _proposals = new ProposalGroups(node, calls);
+        _merges = new StoreMerges(node, calls);
         _ids = ids;
         _peers = peers;
         _options = options;
@@ -106,39 +105,33 @@ public sealed class NodeCalls
         return Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv or NodeRequest.AwaitSweepRequest);
     }
 
-    /// <summary>
-    /// Merges the store's files to make them as small as possible. Merges run one after another, on a thread of their own. The waiting has no
-    /// time limit of the server.
-    /// </summary>
-    public ValueTask<Reply> MergeStoreAsync(GrpcCall call)
+    /// <summary>As <see cref="AskAsync(GrpcCall, NodeRequest)"/>, for a caller that is no client.</summary>
+    internal async ValueTask<Reply> AskUnlessCanceledAsync(NodeRequest request, CancellationToken cancellationToken)
+    {
+        var id = _ids.Next();
+        var reply = _calls.Begin(id);
+        if (!_node.TryAsk(id, request))
+            _calls.Fail(id, EtcdErrors.TooManyRequests);
+        await using (cancellationToken.Register(() => _calls.Fail(id, EtcdErrors.CallerCanceled)).ConfigureAwait(false))
+        {
+            return await reply.ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Merges the store's files to make them as small as possible. The waiting has no time limit of the server.</summary>
+    public async ValueTask<Reply> MergeStoreAsync(GrpcCall call)
     {
         var id = _ids.Next();
         var reply = _calls.Begin(id);
         _calls.Prolong(id);
-        lock (_merges)
-            _lastMerge = _lastMerge.ContinueWith(_ => MergeStore(id), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
-        return Await(call, id, reply, mayBeProlonged: true);
-    }
-
-    private void MergeStore(RequestId id)
-    {
-        // The caller may have left, or the server may be stopping, since the merge was queued.
-        if (!_calls.IsAwaited(id))
-            return;
+        _merges.Add(id);
         try
         {
-            _node.MergeStore();
-            _calls.Complete(id, new Reply { Request = id });
+            return await Await(call, id, reply, mayBeProlonged: true).ConfigureAwait(false);
         }
-        catch (StorageException failed)
+        finally
         {
-            _calls.Fail(id, failed.Failure == StorageFailure.NoSpace ? KvStoreErrors.NoSpaceForMerge : KvStoreErrors.MergeFailed);
-        }
-        catch (ObjectDisposedException)
-        {
-            // The store was closed during the merge. Either the server is stopping and the caller already has that error, or a received
-            // snapshot replaced the store.
-            _calls.Complete(id, new Reply { Request = id });
+            _merges.Remove(id);
         }
     }
 

@@ -33,7 +33,7 @@ public sealed class PeerCalls
     ];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
-    public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request)
+    public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request, CancellationToken cancellationToken = default)
     {
         var reply = method switch
         {
@@ -42,7 +42,7 @@ public sealed class PeerCalls
             // A promotion that is under way may succeed under the next leader, so its answer is awaited.
             PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
             ClusterProgress.Method => await _leader.AnswerAsync(() => _progress.AnswerAsync(request)).ConfigureAwait(false),
-            CorruptionCheck.Method => await _hashes.AnswerAsync(request).ConfigureAwait(false),
+            CorruptionCheck.Method => await _hashes.AnswerAsync(request, cancellationToken).ConfigureAwait(false),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };

@@ -113,8 +113,8 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
     }
 
     /// <summary>Answers another member with the hash at the requested revision.</summary>
-    internal ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) =>
-        calls.AskAsync(call: null, new NodeRequest.HashKv(new Revision(HashKVRequest.Parser.ParseFrom(request.Span).Revision)));
+    internal ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
+        calls.AskUnlessCanceledAsync(new NodeRequest.HashKv(new Revision(HashKVRequest.Parser.ParseFrom(request.Span).Revision)), cancellationToken);
 
     private async Task<HashKVResponse?> OwnAsync(Revision at, CancellationToken stopping)
     {
