@@ -53,6 +53,15 @@ public sealed class DefragmentTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task UnexpectedFailure_OfTheMerge_EndsOnlyItsCall()
+    {
+        _host.Member.Merging = static () => throw new InvalidOperationException();
+        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Patience)).Should().Be("Internal: kvstore: defragmenting this member failed");
+        _host.Member.Merging = static () => { };
+        await DefragmentAsync();
+    }
+
+    [Fact]
     public async Task Stop_OfTheMember_DoesNotWaitForTheMerge()
     {
         using var merged = new ManualResetEventSlim();

@@ -20,10 +20,9 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
             _waiting.Add(id);
             if (_isRunning)
                 return;
+            _ = Task.Factory.StartNew(Run, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             _isRunning = true;
         }
-
-        _ = Task.Factory.StartNew(Run, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
     /// <summary>Call this when the call has ended, so that no merge is made for a caller that has left.</summary>
@@ -71,6 +70,11 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
             // The store was closed during the merge. Either the server is stopping and the caller already has that error, or a received
             // snapshot replaced the store.
             return null;
+        }
+        catch (Exception)
+        {
+            // Such as a lack of memory. Later calls need this thread.
+            return KvStoreErrors.MergeFailed;
         }
     }
 }
