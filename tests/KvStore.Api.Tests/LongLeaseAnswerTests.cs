@@ -1,25 +1,36 @@
+using Google.Protobuf;
+using KvStore.Grpc.Server;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
+using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
 public sealed class LongLeaseAnswerTests
 {
-    [Fact]
-    public async Task ListsOfManyLeases_AreBuiltOneAtATime()
+    private const long Lease = long.MaxValue;
+
+    /// <summary>Each answer has about 400 kB, so the budget holds one.</summary>
+    [Theory]
+    [InlineData("Lease/LeaseLeases")]
+    [InlineData("Lease/LeaseTimeToLive")]
+    public async Task LongList_WaitsForMemory(string method)
     {
-        await using var host = await ApiHost.StartAsync();
-        for (var id = 1; id <= 3000; id++)
-            host.Member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = 3600 });
-        host.Member.HoldsReplies = true;
+        var answers = new AnswerBudget(500_000, TimeProvider.System);
+        await using var host = await ApiHost.StartAsync(answers: answers);
+        for (var id = 0; id < 30_000; id++)
+            host.Member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease - id, TTL = 3600 });
+        for (var key = 0; key < 400; key++)
+            host.Member.Apply(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8($"{key}".PadRight(1000, '.')), Lease = Lease });
+        var request = method == "Lease/LeaseLeases" ? [] : new LeaseTimeToLiveRequest { ID = Lease, Keys = true }.ToByteArray();
+        using var unread = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
 
-        var lists = Enumerable.Range(0, 20).Select(_ => host.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).ToArray();
-        // These follow the lists on their connection.
-        for (var reads = 0; reads < 20 || host.Member.HeldReplies == 0; reads++)
-            await host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = KvServiceTests.Put("a", "").Key, Serializable = true });
+        await unread.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, ApiHost.Path(method), request), .. Http2Wire.Call(3, ApiHost.Path(method), request)]);
 
-        host.Member.HeldReplies.Should().Be(1);
-        host.Member.Release();
-        await Task.WhenAll(lists);
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
+        while (answers.Waiting == 0)
+            await poll.WaitForNextTickAsync(limit.Token);
+        answers.HeldBytes.Should().BeLessThanOrEqualTo(500_000);
     }
 }

@@ -230,9 +230,16 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
                 {
                     Ttls = { renewals.Select(renewal => _applier.Leases.Renew(renewal.Lease, Now, out var ttl) == RenewOutcome.Renewed ? ttl : 0) },
                 });
-            case NodeRequest.TimeToLive { Lease: var lease }:
+            case NodeRequest.TimeToLive { Lease: var lease, WithKeys: var withKeys }:
+                var keys = new List<ReadOnlyMemory<byte>>();
+                if (withKeys && _applier.Leases.TryGetTtl(lease, out _))
+                    _applier.Leases.CopyKeysTo(lease, keys);
                 return BodyOf(_applier.Leases.TryGetExpiry(lease, Now, out var expiry)
-                    ? new LeaseTimeToLiveResponse { ID = lease.Value, TTL = (long)expiry.Remaining.TotalSeconds, GrantedTTL = expiry.GrantedTtlSeconds }
+                    ? new LeaseTimeToLiveResponse
+                    {
+                        ID = lease.Value, TTL = (long)expiry.Remaining.TotalSeconds, GrantedTTL = expiry.GrantedTtlSeconds,
+                        Keys = { keys.Select(static key => Google.Protobuf.ByteString.CopyFrom(key.Span)) },
+                    }
                     : new LeaseTimeToLiveResponse { ID = lease.Value, TTL = -1 });
             case NodeRequest.ListLeases:
                 var ids = new List<LeaseId>();

@@ -157,6 +157,8 @@ internal sealed class PrimaryLessor(
     /// <summary>The list contains every lease, so the caller needs read permission for the keys of all leases.</summary>
     public void List(RequestId request, Caller caller)
     {
+        if (!_options.Applier.IsAwaitedHere(request))
+            return;
         meter.Count(Leases.Count);
         var leases = new List<LeaseId>();
         Leases.CopyLeasesTo(leases);

@@ -24,7 +24,6 @@ internal sealed class LeaseService(
     private const int RenewalsAtOnceMax = 128;
 
     private readonly long _ttlSecondsMin = LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval);
-    private readonly LongLeaseAnswers _lists = new(node, options);
 
     /// <summary>Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.</summary>
     public ServerServiceDefinition BindKeepAlive()
@@ -61,8 +60,7 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        ValueTask<Reply> AskAsync() => leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken);
-        var reply = (await _lists.OfLeaseAsync(call, request.Keys, AskAsync).ConfigureAwait(false)).OrThrow();
+        var reply = await AskWithinBudgetAsync(call, () => leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken)).ConfigureAwait(false);
         var response = LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
         response.Header = headers.Current();
         response.ID = request.ID;
@@ -74,9 +72,25 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = (await _lists.OfLeasesAsync(call, () => calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))).ConfigureAwait(false)).OrThrow();
+        var reply = await AskWithinBudgetAsync(call, () => calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))).ConfigureAwait(false);
         using var view = node.OpenView();
         return headers.Complete(LeaseLeasesResponse.Parser, view.Current, reply.Body);
+    }
+
+    /// <summary>A list of leases or keys for which there is no memory is dropped, and built again when its turn has come.</summary>
+    private async ValueTask<Reply> AskWithinBudgetAsync(GrpcCall call, Func<ValueTask<Reply>> ask)
+    {
+        while (true)
+        {
+            var reply = (await ask().ConfigureAwait(false)).OrThrow();
+            var bytes = reply.Body.Length;
+            if (call.CanHoldAnswer(bytes))
+                return reply;
+            // Or this call would keep the list while it waits.
+            reply = default;
+            if (!await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false))
+                throw EtcdErrors.TooManyRequests.ToException();
+        }
     }
 
     private async Task KeepAlive(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A hash reads the whole store, and no compaction ends meanwhile. So hashes that wait must cost nothing.</summary>
-public sealed class HashQueueTests
+/// <summary>Requests whose cost grows with the store. They must cost nothing while they wait, and after their caller has gone.</summary>
+public sealed class AbandonedWorkTests
 {
     private const int Versions = 100;
     private const int HashesMax = 20;
@@ -16,7 +16,7 @@ public sealed class HashQueueTests
     private readonly TestCluster _cluster;
     private readonly TestMember _member;
 
-    public HashQueueTests()
+    public AbandonedWorkTests()
     {
         _cluster = TestCluster.Found(1, seed: 7, options => options with
         {
@@ -79,6 +79,16 @@ public sealed class HashQueueTests
         _cluster.AwaitOk(_member, Ask(1)[0]);
 
         copy.Store.Should().BeNull();
+    }
+
+    [Fact]
+    public void ListOfLeases_WhoseCallerHasGone_IsNotBuilt()
+    {
+        var gone = _member.Call((node, id) => _gone.Add(id) && node.TryAsk(id, new NodeRequest.ListLeases()));
+
+        _cluster.AwaitOk(_member, _member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases())));
+
+        IsAnswered(gone).Should().BeFalse();
     }
 
     private RequestId[] Ask(int count) =>
