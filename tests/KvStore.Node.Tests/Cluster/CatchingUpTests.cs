@@ -42,6 +42,20 @@ public sealed class CatchingUpTests
         late.Traced.Should().NotContain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
     }
 
+    /// <summary>Each entry fits into a frame, but no two do.</summary>
+    [Fact]
+    public void LargeEntriesFromDisk_ComeInFramesThatTheMemberTakes()
+    {
+        var cluster = TestCluster.Found(3, seed: 4);
+        cluster.Network.FrameBytesMax = static _ => (1 << 20) + PeerCodec.AroundOneEntryBytesMax;
+        var (leader, late) = LeaveOneBehind(cluster, puts: 1, valueBytes: 700_000);
+        for (var i = 0; i < 3; i++)
+            cluster.AwaitOk(leader, leader.Put("large", new string('v', 700_000)));
+        late.Start();
+        cluster.UntilConverged();
+        late.CurrentRevision.Should().Be(leader.CurrentRevision);
+    }
+
     [Fact]
     public void LogBeyondTheMemory_IsAppliedFromDiskAtTheStart()
     {

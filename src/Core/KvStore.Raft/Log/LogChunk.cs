@@ -40,6 +40,9 @@ internal sealed class LogChunk
 
     public bool IsFull => Count >= EntriesMax || Bytes >= BytesMax;
 
+    /// <summary>A chunk from disk is sent as one append, so only a single entry may be larger than <see cref="BytesMax"/>.</summary>
+    public bool HasRoomFor(in LogEntry entry) => Bytes + entry.CostBytes <= BytesMax;
+
     public bool IsLoaded { get; private set; } = true;
 
     /// <summary>After <see cref="Unload"/>, only the term and the kind of the entry are valid.</summary>

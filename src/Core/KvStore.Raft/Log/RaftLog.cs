@@ -106,7 +106,7 @@ internal sealed class RaftLog
     {
         Check.That(entry.Index == LastIndex.Next, "the log has no gap");
         Check.That(entry.Term >= LastTerm, "terms never decrease along the log");
-        if (_chunks.Count == 0 || IsFull(_chunks[^1]))
+        if (_chunks.Count == 0 || IsFull(_chunks[^1]) || !_chunks[^1].HasRoomFor(entry))
             _chunks.Add(new LogChunk(entry.Index));
         _chunks[^1].Add(entry);
         LastIndex = entry.Index;
@@ -186,7 +186,7 @@ internal sealed class RaftLog
     public void Unload(LogIndex upTo, long bytesMax)
     {
         while (_unloadedChunks < _chunks.Count && _chunks[_unloadedChunks] is var chunk && chunk.Last <= Applied
-            && IsFull(chunk) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
+            && (chunk != _chunks[^1] || IsFull(chunk)) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
         {
             chunk.Unload();
             _unloadedChunks++;
