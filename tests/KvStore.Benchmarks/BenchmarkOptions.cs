@@ -48,13 +48,13 @@ internal sealed record BenchmarkOptions
     /// <summary>Of the group on disk; null for 50, or what the disk holds.</summary>
     public double? DiskGigabytes { get; init; }
 
-    /// <summary>The committed page of this command, from the root of the checkout.</summary>
+    /// <summary>The page of this command, from the root of the checkout. The manual has no history, so a comparison of releases is not part of it.</summary>
     public string PagePath => Page switch
     {
-        Page.Large => "docs/BENCHMARKS-LARGE.md",
-        Page.Release => "docs/BENCHMARKS-RELEASE.md",
-        Page.Tails => "docs/BENCHMARKS-TAILS.md",
-        _ => "docs/BENCHMARKS.md",
+        Page.Large => "docs/reference/benchmarks-large.md",
+        Page.Release => ".cache/benchmarks-release.md",
+        Page.Tails => "docs/reference/benchmarks-tails.md",
+        _ => "docs/reference/benchmarks.md",
     };
 
     /// <summary>The arguments that make the same page again with the same programs.</summary>
@@ -103,12 +103,12 @@ internal sealed record BenchmarkOptions
         if (options.Page == Page.Release && options.OtherEtcd is null)
             throw new ArgumentException("release needs --earlier PATH: the program kvstore of an earlier release");
         // Some rows are no page to keep.
-        var page = Path.Combine(Checkout.Root, options.Only.Length > 0 ? ".cache/BENCHMARKS.md" : options.PagePath);
+        var page = Path.Combine(Checkout.Root, options.Only.Length > 0 ? ".cache/benchmarks.md" : options.PagePath);
         return options.OutputPath.Length > 0 ? options : options with { OutputPath = page };
     }
 }
 
-/// <summary>What is measured. Each has a page of its own.</summary>
+/// <summary>What is measured.</summary>
 internal enum Page
 {
     /// <summary>The comparison with etcd.</summary>
@@ -117,7 +117,7 @@ internal enum Page
     /// <summary>A store that is much larger than its memory, beside etcd. It takes a quarter of an hour.</summary>
     Large,
 
-    /// <summary>Full load and a large store, beside an earlier release.</summary>
+    /// <summary>Full load and a large store, beside an earlier release. The result is printed.</summary>
     Release,
 
     /// <summary>The slowest calls at half of the full load.</summary>

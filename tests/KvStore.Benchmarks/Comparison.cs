@@ -33,6 +33,8 @@ internal sealed class Comparison(BenchmarkOptions options)
             throw new ArgumentException($"no row's name contains '{options.Only}'");
         if (options is { Page: Page.Comparison, Only.Length: 0 })
             MarkdownReport.RemoveUnusedCharts(options);
+        if (options.Page == Page.Release)
+            Console.Write($"\n{await File.ReadAllTextAsync(options.OutputPath).ConfigureAwait(false)}");
         foreach (var failure in _failed)
             await Console.Error.WriteLineAsync(failure).ConfigureAwait(false);
         return _failed.Count == 0 ? 0 : 1;
@@ -129,6 +131,8 @@ internal sealed class Comparison(BenchmarkOptions options)
     {
         _results.Add(compared);
         Console.WriteLine($"{Stopwatch.GetElapsedTime(_started):mm\\:ss} {Line(compared)}");
+        foreach (var target in compared.Row.Targets)
+            Console.WriteLine($"      {Judged(compared, target)}");
         await WriteAsync().ConfigureAwait(false);
     }
 
@@ -152,6 +156,9 @@ internal sealed class Comparison(BenchmarkOptions options)
 
     private string Line(ComparedRow compared) => string.Create(CultureInfo.InvariantCulture,
         $"{compared.Row.Name}: {options.OtherName} {compared.Etcd(run => run.Figure):n1}, kvstore {compared.Ours(run => run.Figure):n1} {MarkdownReport.Name(compared.Row.Unit)}, ratio {compared.Value(Aspect.Ratio):f2}; cpu {compared.Etcd(run => run.CpuMicros):f1} / {compared.Ours(run => run.CpuMicros):f1} us; p99 {compared.Etcd(run => run.P99Micros):n0} / {compared.Ours(run => run.P99Micros):n0} us; own {compared.Etcd(run => run.OwnMegabytes):n0} / {compared.Ours(run => run.OwnMegabytes):n0} MB");
+
+    private static string Judged(ComparedRow compared, Target target) => string.Create(CultureInfo.InvariantCulture,
+        $"target {target.Text}: {compared.Value(target.Aspect):0.##}, {(compared.Meets(target) ? "met" : $"missed{(target.Bottleneck is { } cause ? $"; the usual limit is {cause.What}" : "")}")}");
 
     private bool IsWanted(RowGroup group, Row row) =>
         $"{group.Title}: {row.Name}".Contains(options.Only, StringComparison.Ordinal) &&

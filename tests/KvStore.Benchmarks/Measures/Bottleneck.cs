@@ -1,22 +1,51 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>The reason why a row misses its target. The notes under the tables give a profile and the fixes that were tried.</summary>
+/// <summary>
+/// The known reason why a row misses its target on two cores. The profiles are from <c>perf record</c>, for three seconds under the row's load.
+/// </summary>
 /// <param name="What">In a few words.</param>
-/// <param name="Heading">Of the note, at the end of <c>docs/BENCHMARKS.md</c>.</param>
-internal sealed record Bottleneck(string What, string Heading)
+internal sealed record Bottleneck(string What)
 {
-    public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel", "Puts and transactions by many clients");
-    public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2", "Puts by one client");
-    public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing", "Ranges of one key");
-    public static readonly Bottleneck SharedCores = new("two cores for three members and the clients", "Puts to three members");
-    public static readonly Bottleneck SlowFew = new("the slowest twenty of 2,000 puts", "Stuck watchers");
-    public static readonly Bottleneck HeldEvents = new("what each watcher is owed, and the collector's rhythm", "Stuck watchers");
-    public static readonly Bottleneck Renewals = new("HTTP/2 and TLS", "Keep-alives");
-    public static readonly Bottleneck Lists = new("TLS, HTTP/2 and the kernel", "Lists");
-    public static readonly Bottleneck Buffers = new("what the first large answer leaves behind", "Memory of large answers");
-    public static readonly Bottleneck Loading = new("reading the table and building the index", "Start with a million keys");
-    public static readonly Bottleneck Merging = new("merging on two cores", "Puts beside a compaction");
+    /// <summary>Half of a put is HTTP/2 (docs/internals/PERFORMANCE.md, "One request").</summary>
+    public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel");
 
-    /// <summary>A link in Markdown, whose anchor is made as GitHub makes those of headings.</summary>
-    public string Link => $"[{What}](#{string.Concat(Heading.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-')).Replace(' ', '-')})";
+    /// <summary>
+    /// With three members and no TLS: kernel 42 %, most visibly for waking threads; .NET's runtime 20 %; KvStore's own code 14 %; libc 11 %;
+    /// Kestrel and gRPC 8 %; RocksDB 6 %.
+    /// </summary>
+    public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2");
+
+    public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing");
+
+    /// <summary>Every member applies every put. So the processor time shows more of the difference than the rate does.</summary>
+    public static readonly Bottleneck SharedCores = new("two cores for three members and the clients");
+
+    /// <summary>Single pauses decide the 99th percentile. The watchers add no work to a put.</summary>
+    public static readonly Bottleneck SlowFew = new("the slowest twenty of 2,000 puts");
+
+    /// <summary>Each stream has a buffer of 64 KB. Further growth is garbage of the puts, until the next collection.</summary>
+    public static readonly Bottleneck HeldEvents = new("what each watcher is owed, and the collector's rhythm");
+
+    /// <summary>
+    /// Renewals share the question to the leader (ADR 0046), but each answer needs a frame, a TLS record and often a system call. With a
+    /// stream for each, and with 50 at once: kernel 23 and 35 %; .NET's runtime and base library 33 and 25 %; Kestrel, sockets and gRPC 22
+    /// and 13 %; TLS 8 and 13 %; KvStore's own code 9 and 7 %; libc 6 and 7 %.
+    /// </summary>
+    public static readonly Bottleneck Renewals = new("HTTP/2 and TLS");
+
+    /// <summary>
+    /// A value is copied once into the answer, and several more times on its way to the client. RocksDB searches for each value, because it
+    /// stores them by revision. For 500 keys: libc, mostly memmove, 24 %; kernel 21 %; TLS 16 %; RocksDB 15 %; .NET's runtime and base
+    /// library 10 %; KvStore's own code 7 %; Kestrel, sockets and gRPC 6 %.
+    /// </summary>
+    public static readonly Bottleneck Lists = new("TLS, HTTP/2 and the kernel");
+
+    /// <summary>Later streams raise the memory no further: a stream holds two pieces of 3 MB at most.</summary>
+    public static readonly Bottleneck Buffers = new("what the first large answer leaves behind");
+
+    /// <summary>See docs/internals/PERFORMANCE.md, "Start".</summary>
+    public static readonly Bottleneck Loading = new("reading the table and building the index");
+
+    /// <summary>Pauses between the steps of a compaction keep most puts as fast as without one. RocksDB's merges delay the slowest hundredth.</summary>
+    public static readonly Bottleneck Merging = new("merging on two cores");
 }

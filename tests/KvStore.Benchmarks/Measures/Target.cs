@@ -15,7 +15,7 @@ internal sealed record Target(Aspect Aspect, double Bound, bool IsLeast, Bottlen
 
     public bool IsMet(double value) => IsLeast ? value >= Bound : value <= Bound;
 
-    /// <summary>As the report shows it.</summary>
+    /// <summary>As a run prints it. Targets are for contributors, so the pages do not have them.</summary>
     public string Text => string.Create(CultureInfo.InvariantCulture, $"{Name}{(IsLeast ? "≥" : "≤")} {Bound:0.##}");
 
     private string Name => Aspect switch

@@ -38,11 +38,6 @@ internal sealed record ComparedRow(RowGroup Group, Row Row, IReadOnlyList<Measur
     /// <summary>The same for the servers' processor time of an operation.</summary>
     public double TimesCheaper => Value(Aspect.CpuRatio) is > 0 and var ratio ? 1 / ratio : 0;
 
-    /// <summary>What <see cref="TimesBetter"/> is to be; 0 where there is no such target.</summary>
-    public double TimesBetterTarget => Row.Targets.FirstOrDefault(target => target.Aspect == Aspect.Ratio) is { } target
-        ? target.IsLeast ? target.Bound : 1 / target.Bound
-        : 0;
-
     /// <summary>Beside an earlier release: whether the rounds show a difference. A wide spread hides a loss; it does not excuse one.</summary>
     public string Verdict => (GainPercent, SpreadPercent(EtcdRuns) + SpreadPercent(OurRuns)) switch
     {

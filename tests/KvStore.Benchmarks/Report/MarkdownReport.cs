@@ -4,9 +4,11 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Writes the page of a command: the command itself, the machine, and tables of medians, ratios and targets.</summary>
+/// <summary>Writes the page of a command: the command itself, the machine, and tables of medians and ratios.</summary>
 internal static class MarkdownReport
 {
+    private const string None = "–";
+
     public static string Name(Unit unit) => unit switch
     {
         Unit.PerSecond => "/s",
@@ -31,9 +33,6 @@ internal static class MarkdownReport
         foreach (var line in Machine.Lines())
             text.AppendLine(CultureInfo.InvariantCulture, $"- {line}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- time of the whole run: {took.TotalMinutes:0.#} minutes");
-        var targets = rows.SelectMany(row => row.Row.Targets.Select(target => row.Meets(target))).ToList();
-        if (targets.Count > 0)
-            text.AppendLine(CultureInfo.InvariantCulture, $"- targets met: {targets.Count(met => met)} of {targets.Count}");
         foreach (var failure in failed)
             text.AppendLine(CultureInfo.InvariantCulture, $"- could not be measured: {failure}");
         text.AppendLine();
@@ -81,6 +80,7 @@ internal static class MarkdownReport
     {
         text.AppendLine(CultureInfo.InvariantCulture, $"`./build.sh bench {options.Command}` wrote this page. Clients and servers share the machine. Both servers sync every write to disk.").AppendLine();
         text.AppendLine(CultureInfo.InvariantCulture, $"- Where a cell has two values, the first belongs to the column \"{options.OtherName}\" and the second to KvStore. Values are medians of the rounds.");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- The ratio is KvStore's figure divided by that of \"{options.OtherName}\". For a rate, higher is better; otherwise, lower is better.");
         text.AppendLine("- The spread is half the distance between the lowest and the highest round, in percent of the median.");
         if (options.Page == Page.Release)
             text.AppendLine(CultureInfo.InvariantCulture, $"- \"The same\" means within {ComparedRow.SamePercent} %. A larger difference is \"probable\" unless it exceeds both spreads together.");
@@ -98,10 +98,40 @@ internal static class MarkdownReport
         text.AppendLine(rows[0].Group.Method).AppendLine();
         if (!isRelease && rows.Any(row => row.TimesBetter > 0))
             text.AppendLine(CultureInfo.InvariantCulture, $"![{title}: times better than etcd]({await ChartAsync(options, title, rows).ConfigureAwait(false)})").AppendLine();
-        text.AppendLine(CultureInfo.InvariantCulture, $"| Work | unit | rounds | {options.OtherName} | KvStore | ratio | spread % | median µs | p99 µs | p99.9 µs | CPU µs per op | own MB | resident MB | {(isRelease ? "result" : "target")} |");
-        text.AppendLine("|---|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|---|");
+        Table(text, rows,
+        [
+            (options.OtherName, static row => WithUnit(row, row.EtcdRuns, row.Etcd)),
+            ("KvStore", static row => WithUnit(row, row.OurRuns, row.Ours)),
+            ("Ratio", static row => $"**{Times(row.Value(Aspect.Ratio))}**"),
+            ("CPU µs", static row => Both(row, run => run.CpuMicros)),
+            ("Own MB", static row => Both(row, run => run.OwnMegabytes)),
+            ("Resident MB", static row => Both(row, run => run.PeakMegabytes)),
+            ("Result", row => isRelease ? row.Verdict : None),
+        ]);
+        Table(text, rows,
+        [
+            ("Rounds", static row => Math.Max(row.EtcdRuns.Count, row.OurRuns.Count).ToString(CultureInfo.InvariantCulture)),
+            ("Spread %", static row => row.EtcdRuns.Count <= 1 && row.OurRuns.Count <= 1 ? None : $"{Spread(row.EtcdRuns)} / {Spread(row.OurRuns)}"),
+            ("Median µs", static row => Both(row, run => run.MedianMicros)),
+            ("p99 µs", static row => Both(row, run => run.P99Micros)),
+            ("p99.9 µs", static row => Both(row, run => run.P999Micros)),
+            ("Failures", Failures),
+        ]);
+        var noted = rows.Select(static row => row.Row).Where(static row => row.Note.Length > 0).ToList();
+        foreach (var row in noted)
+            text.AppendLine(CultureInfo.InvariantCulture, $"- *{row.Name}*: {row.Note}.");
+        if (noted.Count > 0)
+            text.AppendLine();
+    }
+
+    /// <summary>Leaves out the columns that no row has a value for, so that the table fits a screen.</summary>
+    private static void Table(StringBuilder text, IReadOnlyList<ComparedRow> rows, (string Title, Func<ComparedRow, string> Cell)[] columns)
+    {
+        var shown = columns.Where(column => rows.Any(row => column.Cell(row) != None)).ToList();
+        text.AppendLine(CultureInfo.InvariantCulture, $"| Work | {string.Join(" | ", shown.Select(static column => column.Title))} |");
+        text.AppendLine(CultureInfo.InvariantCulture, $"|---|{string.Concat(shown.Select(static _ => "--:|"))}");
         foreach (var row in rows)
-            text.AppendLine(Line(row, isRelease ? [row.Verdict] : [.. row.Row.Targets.Select(target => Judged(row, target)), .. Bottlenecks(row)]));
+            text.AppendLine(CultureInfo.InvariantCulture, $"| {row.Row.Name} | {string.Join(" | ", shown.Select(column => column.Cell(row)))} |");
         text.AppendLine();
     }
 
@@ -115,34 +145,15 @@ internal static class MarkdownReport
         return name;
     }
 
-    private static string Line(ComparedRow row, IEnumerable<string> results)
-    {
-        var note = row.Row.Note.Length > 0 ? $" ({row.Row.Note})" : "";
-        return string.Create(CultureInfo.InvariantCulture,
-            $"| {row.Row.Name}{note} | {Name(row.Row.Unit)} | {Math.Max(row.EtcdRuns.Count, row.OurRuns.Count)} | {Side(row.EtcdRuns, row.Etcd, run => run.Figure)} | {Side(row.OurRuns, row.Ours, run => run.Figure)} | **{Times(row.Value(Aspect.Ratio))}** | {Spread(row.EtcdRuns)} / {Spread(row.OurRuns)} | {Both(row, run => run.MedianMicros)} | {Both(row, run => run.P99Micros)} | {Both(row, run => run.P999Micros)} | {Both(row, run => run.CpuMicros)} | {Both(row, run => run.OwnMegabytes)} | {Both(row, run => run.PeakMegabytes)} | {string.Join("; ", results.Concat(Failures(row)))} |");
-    }
-
-    private static string Judged(ComparedRow row, Target target)
-    {
-        var value = row.Value(target.Aspect);
-        var shown = target.Aspect switch
-        {
-            Aspect.Figure => "",
-            Aspect.Growth or Aspect.Peak => string.Create(CultureInfo.InvariantCulture, $" ({value:n0})"),
-            _ => string.Create(CultureInfo.InvariantCulture, $" ({value:f2})"),
-        };
-        return $"{target.Text}: {(row.Meets(target) ? "met" : "missed")}{shown}";
-    }
-
-    private static IEnumerable<string> Bottlenecks(ComparedRow row) =>
-        row.Row.Targets.Where(target => !row.Meets(target)).Select(target => target.Bottleneck).OfType<Bottleneck>().Distinct().Select(found => $"limit: {found.Link}");
+    private static string WithUnit(ComparedRow row, IReadOnlyList<Measurement> runs, Func<Func<Measurement, double?>, double> median) =>
+        Side(runs, median, run => run.Figure) is not None and var figure ? $"{figure} {Name(row.Row.Unit)}" : None;
 
     private static string Both(ComparedRow row, Func<Measurement, double?> figure) =>
-        row.EtcdRuns.Concat(row.OurRuns).All(run => figure(run) is null) ? "–" : $"{Side(row.EtcdRuns, row.Etcd, figure)} / {Side(row.OurRuns, row.Ours, figure)}";
+        row.EtcdRuns.Concat(row.OurRuns).All(run => figure(run) is null) ? None : $"{Side(row.EtcdRuns, row.Etcd, figure)} / {Side(row.OurRuns, row.Ours, figure)}";
 
     // A side that could not be measured has no figure, which is not the same as 0.
     private static string Side(IReadOnlyList<Measurement> runs, Func<Func<Measurement, double?>, double> median, Func<Measurement, double?> figure) =>
-        runs.Any(run => figure(run) is not null) ? Figure(median(figure)) : "–";
+        runs.Any(run => figure(run) is not null) ? Figure(median(figure)) : None;
 
     private static string Figure(double value) => value.ToString(value switch
     {
@@ -151,15 +162,15 @@ internal static class MarkdownReport
         _ => "n0",
     }, CultureInfo.InvariantCulture);
 
-    private static IEnumerable<string> Failures(ComparedRow row)
+    private static string Failures(ComparedRow row)
     {
         var (etcd, ours) = (ComparedRow.Failures(row.EtcdRuns), ComparedRow.Failures(row.OurRuns));
-        return etcd + ours == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"failures: {etcd:n0} / {ours:n0}")];
+        return etcd + ours == 0 ? None : string.Create(CultureInfo.InvariantCulture, $"{etcd:n0} / {ours:n0}");
     }
 
     private static string Spread(IReadOnlyList<Measurement> runs) =>
-        runs.Count <= 1 ? "–" : ComparedRow.SpreadPercent(runs).ToString("f0", CultureInfo.InvariantCulture);
+        runs.Count <= 1 ? None : ComparedRow.SpreadPercent(runs).ToString("f0", CultureInfo.InvariantCulture);
 
     // Some rows differ by a factor of a thousand.
-    private static string Times(double ratio) => ratio == 0 ? "–" : ratio.ToString(ratio is > 0 and < 0.1 ? "g2" : "f2", CultureInfo.InvariantCulture);
+    private static string Times(double ratio) => ratio == 0 ? None : ratio.ToString(ratio is > 0 and < 0.1 ? "g2" : "f2", CultureInfo.InvariantCulture);
 }

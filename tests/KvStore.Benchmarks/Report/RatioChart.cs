@@ -6,7 +6,7 @@ namespace KvStore.Benchmarks;
 
 /// <summary>
 /// A group's rows as bars on a logarithmic scale, as SVG: to the right of the line at 1 we are better than etcd, to the left worse. The
-/// upper bar of a row is its figure, the lower one the servers' processor time; a mark is the target of the figure.
+/// upper bar of a row is its figure, the lower one the servers' processor time.
 /// </summary>
 internal static class RatioChart
 {
@@ -29,7 +29,7 @@ internal static class RatioChart
         svg.AppendLine(CultureInfo.InvariantCulture, $"""<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {Width} {height}" font-family="sans-serif" font-size="12">""");
         svg.AppendLine(CultureInfo.InvariantCulture, $"""<rect width="{Width}" height="{height}" fill="#ffffff"/>""");
         svg.AppendLine(CultureInfo.InvariantCulture, $"""<text x="12" y="20" font-size="14" font-weight="bold">{Text(title)}: times better than etcd</text>""");
-        svg.AppendLine("""<rect x="700" y="10" width="10" height="10" fill="#2f6fb0"/><text x="714" y="19">figure</text><rect x="764" y="10" width="10" height="10" fill="#b9c6d3"/><text x="778" y="19">processor time</text><path d="M880 8v14" stroke="#c0392b" stroke-width="2"/><text x="886" y="19">target</text>""");
+        svg.AppendLine("""<rect x="700" y="10" width="10" height="10" fill="#2f6fb0"/><text x="714" y="19">figure</text><rect x="764" y="10" width="10" height="10" fill="#b9c6d3"/><text x="778" y="19">processor time</text>""");
         foreach (var times in new[] { 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100 })
         {
             svg.AppendLine(CultureInfo.InvariantCulture, $"""<path d="M{X(times):0.#} {Top}V{height - 12}" stroke="{(times == 1 ? "#444444" : "#e3e3e3")}"/><text x="{X(times):0.#}" y="{Top - 6}" text-anchor="middle" fill="#666666">{times:0.##}</text>""");
@@ -46,8 +46,6 @@ internal static class RatioChart
         svg.AppendLine(CultureInfo.InvariantCulture, $"""<text x="{NamesWidth - 8}" y="{y + 14}" text-anchor="end">{Text(name)}</text>""");
         Bar(svg, row.TimesBetter, y, 14, "#2f6fb0");
         Bar(svg, row.TimesCheaper, y + 15, 10, "#b9c6d3");
-        if (row.TimesBetterTarget > 0)
-            svg.AppendLine(CultureInfo.InvariantCulture, $"""<path d="M{X(row.TimesBetterTarget):0.#} {y - 1}v16" stroke="#c0392b" stroke-width="2"/>""");
     }
 
     private static void Bar(StringBuilder svg, double times, int y, int thickness, string colour)

@@ -10,7 +10,12 @@ internal sealed class TailsReport(BenchmarkOptions options, LoadResult full, Loa
 {
     private const int PausesShown = 10;
 
-    private static readonly TimeSpan PauseTarget = TimeSpan.FromMilliseconds(20);
+    /// <summary>
+    /// The aim is to have none. But half of the full load keeps two cores nine tenths busy, because fewer puts share each sync and message.
+    /// Profiles show three causes: the leader's collector compacts its heap and stops all threads; a compaction runs on all members at
+    /// once; a snapshot keeps a member and its client busy, and RocksDB first writes its memory table.
+    /// </summary>
+    private static readonly TimeSpan LongPause = TimeSpan.FromMilliseconds(20);
 
     private readonly StringBuilder _text = new();
 
@@ -62,8 +67,8 @@ internal sealed class TailsReport(BenchmarkOptions options, LoadResult full, Loa
     {
         var pauses = recorder.Pauses;
         Line($"\n## Pauses\n");
-        Line($"A pause is a time in which no put at all is answered. The target is no pause over {PauseTarget.TotalMilliseconds} ms.");
-        Line($"There were {pauses.Count:n0} pauses over {TailRecorder.PauseMin.TotalMilliseconds} ms, and **{pauses.Count(static pause => pause.Length > PauseTarget):n0} over {PauseTarget.TotalMilliseconds} ms**.");
+        Line($"A pause is a time in which no put at all is answered.");
+        Line($"There were {pauses.Count:n0} pauses over {TailRecorder.PauseMin.TotalMilliseconds} ms, and **{pauses.Count(static pause => pause.Length > LongPause):n0} over {LongPause.TotalMilliseconds} ms**.");
         if (pauses.Count == 0)
             return;
         Line($"\n| The longest, ms | of this, the clients' garbage collector | at second | beside |\n|--:|--:|--:|---|");
