@@ -30,8 +30,8 @@ usage() {
 ./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
 ./build.sh lint                 check the shell scripts, the Ansible collection, the Helm chart and the workflows; installs the checkers
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
-./build.sh bench [args]         run the benchmarks beside etcd and write docs/BENCHMARKS.md
-                                `bench large` measures a store of 50 GB and writes docs/BENCHMARKS-LARGE.md; `bench inner` measures pieces alone;
+./build.sh bench [args]         run the benchmarks beside etcd and write docs/reference/benchmarks.md
+                                `bench large` measures a store of 50 GB and writes benchmarks-large.md; `bench inner` measures pieces alone;
                                 `bench tails` measures the slowest calls for ten minutes; `bench release --earlier PATH` compares with an earlier kvstore;
                                 `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients

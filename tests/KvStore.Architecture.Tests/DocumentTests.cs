@@ -10,14 +10,8 @@ public sealed partial class DocumentTests
     /// <summary>Pages and folders that are read by looking something up.</summary>
     private static readonly string[] _references =
     [
-        "docs/BENCHMARKS.md", "docs/CLIENT.md", "docs/COMPATIBILITY.md", "docs/KVCTL.md",
+        "docs/CLIENT.md", "docs/KVCTL.md", "docs/reference/",
         "docs/internals/ARCHITECTURE.md", "docs/internals/testing/",
-    ];
-
-    /// <summary>Written by a run of their own (./build.sh bench) or by the tests that compare with etcd; a fresh checkout may lack them.</summary>
-    private static readonly string[] _generated =
-    [
-        "docs/BENCHMARKS.md", "docs/BENCHMARKS-RELEASE.md", "docs/BENCHMARKS-TAILS.md", "docs/COMPATIBILITY.md", "docs/internals/testing/contract.md",
     ];
 
     /// <summary>Counts as <c>wc -w</c> does. Split a page that grows too long by its readers' tasks.</summary>
@@ -47,7 +41,7 @@ public sealed partial class DocumentTests
         var broken = from document in Documents()
                      from link in Links(File.ReadAllText(document))
                      let target = Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link))
-                     where !Path.Exists(target) && !_generated.Contains(Path.GetRelativePath(Checkout.Root, target))
+                     where !Path.Exists(target)
                      select $"{Path.GetRelativePath(Checkout.Root, document)}: {link}";
         broken.Should().BeEmpty();
     }

@@ -1,17 +1,16 @@
-
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// docs/COMPATIBILITY.md and docs/internals/testing/contract.md say what the code and the tests say. KVSTORE_REWRITE=1 writes them anew; otherwise they
+/// docs/reference/compatibility.md and docs/internals/testing/contract.md say what the code and the tests say. KVSTORE_REWRITE=1 writes them anew; otherwise they
 /// must be what they would be.
 /// </summary>
 public sealed class CompatibilityTests
 {
     [Fact]
-    public void CompatibilityPage_SaysWhatTheCodeDoes() => Compare("docs/COMPATIBILITY.md", DifferencesPage.Write(Kinds.All()));
+    public void CompatibilityPage_SaysWhatTheCodeDoes() => MarkdownPage.Compare("docs/reference/compatibility.md", DifferencesPage.Write(Kinds.All()));
 
     [Fact]
-    public void ContractPage_SaysWhatTheTestsShow() => Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
+    public void ContractPage_SaysWhatTheTestsShow() => MarkdownPage.Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
 
     [Fact]
     public void EveryCitedTest_Exists()
@@ -37,13 +36,5 @@ public sealed class CompatibilityTests
                      where index.Contains(test) && !kind.Mentions!(row).Any(name => index.SourceOf(test).Contains(name, StringComparison.Ordinal))
                      select $"{kind.Title}: {row.Key}: {test}";
         silent.Should().BeEmpty();
-    }
-
-    private static void Compare(string name, string page)
-    {
-        var path = Path.Combine(Checkout.Root, name);
-        if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
-            File.WriteAllText(path, page);
-        page.Should().Be(File.ReadAllText(path));
     }
 }

@@ -9,7 +9,7 @@ internal static class ContractPage
     {
         var page = new MarkdownPage();
         page.Heading("# The contract with etcd's users, row by row");
-        page.Line("Everything that users of etcd 3.7 can rely on, with the tests that show it. [COMPATIBILITY](../../COMPATIBILITY.md) says what differs.");
+        page.Line("Everything that users of etcd 3.7 can rely on, with the tests that show it. [COMPATIBILITY](../../reference/compatibility.md) says what differs.");
         page.Line("");
         page.Table(["Kind", "Rows", "Tested", "By design", "Missing"], [.. kinds.Select(kind => Counts(kind.Title, kind.Rows)), Counts("All", [.. kinds.SelectMany(kind => kind.Rows)])]);
         page.Line("");

@@ -2,7 +2,7 @@ using KvStore.Server;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/COMPATIBILITY.md: what a user of etcd finds missing or different.</summary>
+/// <summary>docs/reference/compatibility.md: what a user of etcd finds missing or different.</summary>
 internal static class DifferencesPage
 {
     public static string Write(IReadOnlyList<Kind> kinds)
@@ -10,15 +10,13 @@ internal static class DifferencesPage
         var page = new MarkdownPage();
         page.Heading("# Compatibility with etcd");
         page.Line("KvStore behaves as etcd 3.7. Clients, flags, errors, metrics, JSON paths, snapshots and the command line work as with etcd, except for what this page lists.");
-        page.Line("[The contract](internals/testing/contract.md) names the test for each of them.");
+        page.Line("[The contract](../internals/testing/contract.md) names the test for each of them.");
         page.Line("The tests run etcd 3.5 beside KvStore; what 3.7 does differently is taken from its source.");
         AppendMissing(page, kinds);
         AppendDifferences(page);
         AppendFlags(page);
         AppendOldNames(page);
-        page.Line("");
-        page.Line("`KvStore.Architecture.Tests` writes this page with `KVSTORE_REWRITE=1`, from the code and its tables. Do not edit it.");
-        return page.ToString();
+        return page.MadeFrom("the code and tests/KvStore.Architecture.Tests/Compatibility/Tables");
     }
 
     private static void AppendMissing(MarkdownPage page, IReadOnlyList<Kind> kinds)
@@ -39,7 +37,7 @@ internal static class DifferencesPage
         page.Heading("### Rare cases");
         AppendRows(page, RowTable.Read("rare-differences.txt"));
         page.Line("");
-        page.Line("Tests that [compare KvStore with etcd](internals/testing/differential.md) allow these differences by their numbers.");
+        page.Line("Tests that [compare KvStore with etcd](../internals/testing/differential.md) allow these differences by their numbers.");
     }
 
     private static void AppendRows(MarkdownPage page, RowTable differences) =>

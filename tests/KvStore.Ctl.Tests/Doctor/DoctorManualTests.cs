@@ -10,7 +10,7 @@ public sealed class DoctorManualTests
         Directory.GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Commands/Doctor/Checks")).Select(File.ReadAllText));
 
     private static readonly List<(string Name, string Severity)> Rows =
-        [.. Regex.Matches(Read("docs/operations/DOCTOR.md"), @"(?m)^\| `(\w+)` \| (\w+)").Select(static row => (row.Groups[1].Value, row.Groups[2].Value))];
+        [.. Regex.Matches(Read("docs/reference/findings.md"), @"(?m)^\| `(\w+)` \| (\w+)").Select(static row => (row.Groups[1].Value, row.Groups[2].Value))];
 
     [Fact]
     public void Pages_HaveTheirHeadings() => Ailment.All.Select(static ailment => ailment.Page.Split('#')).Should().AllSatisfy(static page =>

@@ -49,7 +49,7 @@ internal static class HelpText
         }
     }
 
-    private static string NoteOf(ServerFlag flag) => flag.Effect switch
+    public static string NoteOf(ServerFlag flag) => flag.Effect switch
     {
         FlagEffect.Inert => $" No effect: {flag.Note}.",
         FlagEffect.Refused => $" Not supported: {flag.Note}.",

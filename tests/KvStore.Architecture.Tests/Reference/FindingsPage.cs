@@ -1,0 +1,69 @@
+using System.Collections;
+using KvStore.Ctl;
+using static KvStore.Architecture.Tests.Figures;
+
+namespace KvStore.Architecture.Tests;
+
+/// <summary>docs/reference/findings.md: what `kvctl doctor` reports. The names, the links and the thresholds are those of its checks.</summary>
+internal static class FindingsPage
+{
+    private const string Critical = "critical";
+    private const string Warning = "warning";
+    private const string AtLoopback = " At loopback addresses, this is only a notice.";
+
+    private static readonly Dictionary<Ailment, (string Severity, string When)> _rows = new()
+    {
+        [Ailment.NoLeader] = (Critical, "A member has no leader."),
+        [Ailment.QuorumAtRisk] = (Critical, "A voting member is down, and one more failure stops writes, or they have stopped."),
+        [Ailment.AlarmRaised] = (Critical, "The alarm NOSPACE or CORRUPT is raised."),
+        [Ailment.MemberStalled] = (Critical, "A part of a member has work and makes no progress, usually because its disk hangs."),
+        [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here although its peers reach it. "
+            + "This is critical if no endpoint returns the list of members."),
+        [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
+        [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails."),
+        [Ailment.MemberDown] = (Warning, "A member does not answer."),
+        [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
+        [Ailment.MemberBehind] = (Warning, $"A member has yet to apply more than {Count(Of("HealthChecks.EntriesBehindMax"))} entries that were committed one `--interval` ago."),
+        [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
+        [Ailment.KeyMemoryLow] = (Critical, $"The keys use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
+        [Ailment.SpaceRunsOut] = (Warning, $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."),
+        [Ailment.CertificateExpires] = (Warning, $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks.WarnBefore"))}. "
+            + "This is critical once it has expired."),
+        [Ailment.ArchiveBehind] = (Critical, $"The archive lags by more than {Time(Of("HealthChecks.ArchiveLagSecondsMax"))}. "
+            + $"A lag of {Time(Of("HealthChecks.ArchiveRetrySeconds"))} with a known cause is a warning."),
+        [Ailment.ArchiveHasGap] = (Warning, $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks.GapIsNews"))} after that start."),
+        [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
+        [Ailment.ClientMemoryLow] = (Warning, $"Connections and calls use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
+        [Ailment.FileDescriptorsLow] = (Warning, $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."),
+        [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("LogSyncs")}."),
+        [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("StoreWrites")}."),
+        [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("Links")}."),
+        [Ailment.NoCompaction] = ("notice", $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
+            + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."),
+        [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
+        [Ailment.MixedReleases] = (Warning, "The members run different releases."),
+        [Ailment.NoTls] = (Warning, "Clients or peers connect without TLS." + AtLoopback),
+        [Ailment.NoAuthentication] = (Warning, "Clients need neither a password nor a certificate." + AtLoopback),
+    };
+
+    public static string Write()
+    {
+        _rows.Keys.Should().BeEquivalentTo(Ailment.All, "each finding needs a row in FindingsPage.cs");
+        var page = new MarkdownPage();
+        page.Heading("# Findings of kvctl doctor");
+        page.Line("[`kvctl doctor`](kvctl.md#doctor) reports these findings, the worst first. Where [an alert](alerts.md) exists, the finding has its name.");
+        page.Line("The exit code is 2 after a critical finding, 1 after a warning, and otherwise 0. `--ignore` takes the names of findings to leave out.");
+        page.Table(["Finding", "Severity", "When"], Ailment.All.Select(static ailment =>
+            (string[])[MarkdownPage.Code(ailment.Name), _rows[ailment].Severity, $"{_rows[ailment].When} [What to do](../{ailment.Page})."]));
+        return page.MadeFrom("Ailment.cs, the checks beside it, and FindingsPage.cs");
+    }
+
+    private static object Of(string constant) => Constant("Ctl." + constant);
+
+    private static string Slow(string limits)
+    {
+        static object Part(object limit, string name) => limit.GetType().GetProperty(name)!.GetValue(limit)!;
+        return string.Join(", or ", ((IEnumerable)Of("SpeedChecks." + limits)).Cast<object>()
+            .Select(static limit => $"more than {Percent(Part(limit, "Share"))} take over {Time(Part(limit, "Seconds"))}"));
+    }
+}
