@@ -35,10 +35,12 @@ for words in ca 'client client' 'member m1 127.0.0.1'; do
 done
 until port=$((20000 + RANDOM % 10000)) && ! (: <"/dev/tcp/127.0.0.1/$port" || : <"/dev/tcp/127.0.0.1/$((port + 1))") 2>/dev/null; do :; done
 url=https://127.0.0.1:$port peer=http://127.0.0.1:$((port + 1))
-"$server" --data-dir "$work/data" --listen-client-urls "$url" --advertise-client-urls "$url" --listen-peer-urls "$peer" \
+# The caller's own endpoints and proxies must not lead the programs to another host.
+plainly=(env -i "PATH=$PATH" "HOME=$work" ${DOTNET_ROOT:+"DOTNET_ROOT=$DOTNET_ROOT"})
+"${plainly[@]}" "$server" --data-dir "$work/data" --listen-client-urls "$url" --advertise-client-urls "$url" --listen-peer-urls "$peer" \
   --initial-advertise-peer-urls "$peer" --initial-cluster "default=$peer" \
   --cert-file "$work/certs/m1.crt" --key-file "$work/certs/m1.key" --trusted-ca-file "$work/certs/ca.crt" >"$work/log" 2>&1 &
 member=$!
 
-timeout 300 "$work/out/app" "$url" "$work/certs" "$member" || { cat "$work/log" >&2; exit 1; }
+timeout 300 "${plainly[@]}" "$work/out/app" "$url" "$work/certs" "$member" || { cat "$work/log" >&2; exit 1; }
 echo "1 passed, 0 failed, 0 skipped"

@@ -22,14 +22,11 @@ public sealed class Minio : IAsyncLifetime
         ["AWS_ACCESS_KEY_ID"] = User,
         ["AWS_SECRET_ACCESS_KEY"] = Password,
         ["AWS_REGION"] = "us-east-1",
-        ["AWS_EC2_METADATA_DISABLED"] = "true",
-        ["AWS_CONFIG_FILE"] = "/nonexistent",
-        ["AWS_SHARED_CREDENTIALS_FILE"] = "/nonexistent",
     };
 
     public string Url(string prefix, string bucket = "bucket")
     {
-        Assert.SkipWhen(_server is null, $"{Checkout.Minio} is missing: './build.sh test' brings it if micromamba is installed");
+        Assert.SkipWhen(_server is null, $"{Checkout.Minio} is missing: './build.sh test-e2e' brings it if micromamba is installed");
         return $"s3://{bucket}/{prefix}?endpoint=http://{_address}&region=us-east-1";
     }
 

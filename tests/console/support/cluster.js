@@ -14,8 +14,8 @@ const ETCD = process.env.KVSTORE_ETCD_DIR ?? join(ROOT, '.cache/etcd/usr/bin');
 const SERVERS = { kvstore: process.env.KVSTORE_SERVER ?? built('KvStore.Server', 'kvstore'), etcd: join(ETCD, 'etcd') };
 const run = promisify(execFile);
 
-/** A caller's own settings for kvctl or etcd must not lead a test to another cluster. */
-const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(KVCTL|ETCDCTL|ETCD|KVSTORE)_/.test(name)));
+/** The programs get only what they need to start: a caller's own endpoints and proxies must not lead a test to another host. */
+const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(PATH|HOME|TMPDIR|DOTNET_.*)$/.test(name)));
 
 export const base64 = bytes => Buffer.from(bytes).toString('base64');
 

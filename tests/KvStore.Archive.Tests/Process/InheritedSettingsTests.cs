@@ -1,0 +1,44 @@
+using System.Net;
+using System.Net.Sockets;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Runs tests of this project as a developer would whose variables and whose ~/.aws name another host. A listener plays that host.</summary>
+[Trait("Tier", "e2e")]
+public sealed class InheritedSettingsTests
+{
+    private static readonly string[] Variables =
+        ["AWS_ENDPOINT_URL_S3", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "HTTPS_PROXY", "ALL_PROXY", "OTEL_EXPORTER_OTLP_ENDPOINT"];
+
+    /// <summary>The first starts a member that takes its endpoint from a variable. The second uses the SDK in the test's own process.</summary>
+    [Theory]
+    [InlineData("*.ArchiveServerTests.StoreThatFailsAndHangs_*")]
+    [InlineData("*.ArchiveStoreTests.RacingUploads_*")]
+    public async Task Tests_CallNoHostThatTheDeveloperHasSet(string tests)
+    {
+        using var home = new TestFolder();
+        using var otherHost = new TcpListener(IPAddress.Loopback, 0);
+        otherHost.Start();
+        var address = $"http://{otherHost.LocalEndpoint}";
+        Directory.CreateDirectory(home.Combine(".aws"));
+        // The SDK refuses FIPS with an endpoint of ours, so the tests also fail if they read this file and call nobody.
+        await File.WriteAllTextAsync(home.Combine(".aws/config"), $"""
+            [default]
+            defaults_mode = auto
+            ec2_metadata_service_endpoint = {address}
+            use_fips_endpoint = true
+            """);
+        var variables = Variables.ToDictionary(static name => name, _ => address);
+        (variables["HOME"], variables["AWS_EC2_METADATA_DISABLED"], variables["AWS_CONFIG_FILE"]) = (home.Path, "false", home.Combine(".aws/config"));
+
+        var program = Path.Combine(AppContext.BaseDirectory, typeof(InheritedSettingsTests).Assembly.GetName().Name!);
+        using var run = ChildProcess.Start(program, ["-method", tests], variables);
+        var call = otherHost.AcceptSocketAsync();
+        await Task.WhenAny(call, run.WaitForExitAsync(TimeSpan.FromMinutes(3)));
+
+        call.IsCompleted.Should().BeFalse("no test may call the other host");
+        run.ExitCode.Should().Be(0, run.Output);
+        run.Output.Should().MatchRegex("Total: [1-9]");
+    }
+}

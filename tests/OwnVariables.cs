@@ -1,0 +1,25 @@
+using System.Runtime.CompilerServices;
+using System.Text.RegularExpressions;
+
+namespace KvStore.Testing;
+
+/// <summary>
+/// Forgets the developer's settings that would send a test, or a program that it starts, to another host: endpoints, proxies, collectors and
+/// Amazon's files. Compiled into every test project, so that it runs before the first test, however the project is started.
+/// </summary>
+internal static partial class OwnVariables
+{
+    [ModuleInitializer]
+    internal static void ForgetInherited()
+    {
+        foreach (var name in Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(static name => LeadsElsewhere().IsMatch(name)))
+            Environment.SetEnvironmentVariable(name, null);
+        // The file must exist: otherwise the SDK reads the one in ~/.aws.
+        Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", "/dev/null");
+        Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", "/dev/null");
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+    }
+
+    [GeneratedRegex("^(AWS|MINIO|ETCD|ETCDCTL|KVCTL|OTEL|HELM)_|^KUBE|_PROXY$", RegexOptions.IgnoreCase)]
+    private static partial Regex LeadsElsewhere();
+}
