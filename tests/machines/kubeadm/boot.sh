@@ -12,7 +12,17 @@ ip route add default dev eth0
 echo "$address $HOSTNAME" >>/etc/hosts
 : >/etc/resolv.conf
 
-awk '$3 == "cgroup" {print $2}' /proc/mounts | xargs -r -n 1 mount -o remount,bind,rw
+if [ "$(stat --file-system --format %T /sys/fs/cgroup)" = cgroup2fs ]; then
+  mount -o remount,bind,rw /sys/fs/cgroup
+  # In version 2, a group that has processes of its own cannot hand controllers to the groups of pods. A process may end while it is moved.
+  mkdir /sys/fs/cgroup/init
+  mapfile -t processes </sys/fs/cgroup/cgroup.procs
+  for process in "${processes[@]}"; do echo "$process" >/sys/fs/cgroup/init/cgroup.procs || true; done
+  read -ra controllers </sys/fs/cgroup/cgroup.controllers || true
+  for controller in "${controllers[@]}"; do echo "+$controller" >/sys/fs/cgroup/cgroup.subtree_control; done
+else
+  awk '$3 == "cgroup" {print $2}' /proc/mounts | xargs -r -n 1 mount -o remount,bind,rw
+fi
 mount --make-rshared /
 # The kubelet insists on the kernel's log and on three settings of the kernel. It gets files of the node's own, so the machine stays as it is.
 mkfifo /dev/kmsg
