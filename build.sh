@@ -20,8 +20,11 @@ usage() {
 ./build.sh run [server flags]   build, then start one member on 127.0.0.1:2379 with its data in ./default.kvstore
 ./build.sh cluster [N]          build, then start N (3) members on this machine over mutual TLS; Ctrl-C stops them
 ./build.sh test [--times] [NAME]
-                                build, then run every test, or only the test projects with NAME in their name;
+                                build, then run the tests that need only the SDK; with NAME, all tests of the projects with NAME in their name;
                                 --times shows where the time goes
+./build.sh test-e2e [--times] [NAME]
+                                compile the native programs, then run the tests that start them, etcd or MinIO; fetches what they need
+./build.sh soak [NAME...]       the long runs with new seeds, or those with these names; `soak list` shows them; some need root
 ./build.sh test-machines [NAME] make the release, then test it and the guides in containers, or run only the test classes with NAME
                                 in their name; needs root on Debian, and installs podman
 ./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
@@ -54,6 +57,8 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/prerequisites.sh
 . eng/native.sh
 . eng/release.sh
+. eng/tiers.sh
+. eng/soak.sh
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
 sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
@@ -131,36 +136,6 @@ fetch_peers() {
   need_linker
   { need_etcd && need_clients && need_promtool; } &
   fetching=$!
-}
-
-# $1 = --times or nothing, then a part of the names of test projects, or nothing for all
-run_tests() {
-  local options=() projects=() fetching
-  if [ "${1:-}" = --times ]; then options=(--times); shift; fi
-  need_program openssl "for the certificates"
-  need_program jq "for the commands of the manual"
-  command -v strace >/dev/null || install_packages "to kill commands halfway" strace || say "the tests that need strace are skipped"
-  ! grep -qiF -- "${1:-}" <<<KvStore.Archive || need_minio
-  ! grep -qiF -- "${1:-}" <<<KvStore.Server || need_helm || say "the tests of the Helm chart are skipped: install helm or micromamba"
-  [ -z "${KVSTORE_KUBERNETES:-}" ] || need_kubernetes
-  export KVSTORE_ETCD_DIR="$CACHE/etcd/usr/bin" KVSTORE_ETCD_OLD_DIR="$CACHE/etcd-old/usr/bin" KVSTORE_PROMTOOL_DIR="$CACHE/prometheus/usr/bin"
-  if [ -n "${1:-}" ]; then
-    mapfile -t projects < <(find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort)
-    [ "${#projects[@]}" != 0 ] || die "no test project has '$1' in its name; there are: $(cd tests && echo *.Tests)"
-    ! grep -rqE 'Checkout\.(Old)?Etcd' --include='*.cs' "${projects[@]/#/tests/}" || { need_etcd && need_clients; }
-    ! grep -rq 'Checkout\.Promtool' --include='*.cs' "${projects[@]/#/tests/}" || need_promtool
-    local project
-    for project in "${projects[@]}"; do build "tests/$project"; done
-    # One of its tests looks at the kvctl that is handed out, of whichever build.
-    [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl
-    exec "$TESTS" "${options[@]}" tests "${projects[@]}" </dev/null
-  fi
-  fetch_peers
-  build
-  wait "$fetching" || exit 1
-  # The programs are compiled while the tests run that do not start them; the end of standard input says that they are there,
-  # and words in it that they could not be made, which fails the run.
-  exec "$TESTS" "${options[@]}" tests < <( (both_fast) >&2 || echo "a program could not be compiled")
 }
 
 simulate() { build tests/KvStore.Simulation; exec "$SIMULATOR" "$@"; }
@@ -278,7 +253,9 @@ bench() {
 case "${1:-help}" in
   run) shift; run "$@" ;;
   cluster) shift; cluster "$@" ;;
-  test) shift; run_tests "$@" ;;
+  test) shift; run_tests test "$@" ;;
+  test-e2e) shift; run_tests e2e "$@" ;;
+  soak) shift; soak "$@" ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;

@@ -9,19 +9,21 @@ permissions:
   contents: read
 
 jobs:
-  simulator:
+  soak:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 330
     container:
       image: node:22-bookworm
-      options: --init
+      # The run `memory` makes control groups.
+      options: --init --privileged --cgroupns host
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: ./build.sh simulate --swarm 1800
+      - uses: mamba-org/setup-micromamba@v2
+      - run: ./build.sh soak
 
   console:
     runs-on: ubuntu-24.04
@@ -68,18 +70,3 @@ jobs:
       - uses: ./.github/actions/setup
       - uses: mamba-org/setup-micromamba@v2
       - run: ./build.sh test-machines
-
-  kubernetes:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    container:
-      image: node:22-bookworm
-      options: --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: ./.github/actions/setup
-      - uses: mamba-org/setup-micromamba@v2
-      - run: KVSTORE_KUBERNETES=1 ./build.sh test Archive

@@ -24,6 +24,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: test "v$(./build.sh version)" = "$GITHUB_REF_NAME"
       - run: ./build.sh test
+      - run: ./build.sh test-e2e
       - run: ./build.sh package
       - run: ./build.sh test-arm64
       - uses: actions/upload-artifact@v4

@@ -24,4 +24,5 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: ./build.sh lint
       - run: ./build.sh test
+      - run: ./build.sh test-e2e
       - run: ./build.sh test-net8

@@ -14,7 +14,7 @@ public sealed class SleepTests
     {
         ["tests/KvStore.Grpc.Tests/Hosts/TestMethods.cs"] = (1, "a handler that never answers: it ends with its call"),
         ["tests/KvStore.Api.Tests/WatchServiceTests.cs"] = (1, "asks again, up to a limit, whether the lane has forgotten a stream; the lane tells nobody"),
-        ["tests/KvStore.Server.Tests/Hangs/HangingMemberTests.cs"] = (2, "when a fault begins and how long it lasts are the input of the test"),
+        ["tests/KvStore.Server.Tests/Hangs/HangRounds.cs"] = (2, "when a fault begins and how long it lasts are the input of the test"),
         ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (2, "the delay of bytes is the fault that the link makes"),
         ["tests/KvStore.Benchmarks/Rows/LargeRows.cs"] = (1, "a load with a rate makes up for the calls that were held up, and is measured meanwhile"),
         ["tests/KvStore.Benchmarks/Rows/LargeStoreRows.cs"] = (1, "a disk that was just written gigabytes needs time, and shows nothing to wait for"),

@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>A slip in an endpoint is an error in one line; one that is silent is passed over.</summary>
+[Trait("Tier", "e2e")]
 public sealed class EndpointTests(OneMember member)
 {
     [Theory]

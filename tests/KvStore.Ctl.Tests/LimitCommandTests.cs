@@ -3,6 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class LimitCommandTests(OneMember member)
 {
     [Fact]

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>docs/KVCTL.md agrees with the program.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ManualTests(OneMember member)
 {
     private static readonly string Manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/KVCTL.md"));

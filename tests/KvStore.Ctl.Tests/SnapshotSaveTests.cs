@@ -4,6 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class SnapshotSaveTests(OneMember member)
 {
     [Fact]

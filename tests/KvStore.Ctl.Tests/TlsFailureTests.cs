@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>What kvctl and the member say when TLS fails. The member requires TLS 1.3 and client certificates.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFixture<TlsFailureTests.TlsMember>
 {
     private string Url => "https://" + member.Server.Endpoint;

@@ -1,5 +1,6 @@
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyCacheTests(Members members)
 {
     [Theory, InlineData(Ours), InlineData(Etcd)]

@@ -5,6 +5,7 @@ using KvStore.Server;
 
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyCommandTests(Members members)
 {
     private static readonly GrpcStatus _stopped = new(StatusCode.Unavailable, "etcdserver: server stopped");

@@ -2,6 +2,7 @@ using System.Net;
 
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyFailoverTests
 {
     /// <summary>The proxy is given one member and has its streams there. It learns of the others only from the member list.</summary>

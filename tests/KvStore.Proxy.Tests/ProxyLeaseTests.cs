@@ -1,5 +1,6 @@
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyLeaseTests(Members members)
 {
     private const long LongestTtl = 9_000_000_000;

@@ -3,6 +3,7 @@ using KvStore.Protocol.Lock;
 
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyNamespaceTests(Members members)
 {
     [Theory, InlineData(Ours), InlineData(Etcd)]

@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace KvStore.Proxy.Tests;
 
 /// <summary>--experimental-serializable-ordering, in front of a member whose serializable reads stay at revision 1.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ProxyOrderingTests : IAsyncLifetime
 {
     private static readonly RangeRequest _serializable = new() { Key = Bytes("k"), Serializable = true };

@@ -1,5 +1,6 @@
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxyOutcomeTests(Members members)
 {
     [Fact]

@@ -8,6 +8,7 @@ using Serilog.Core;
 
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ProxySecurityTests(Members members) : IDisposable
 {
     private const string NoUser = "etcdserver: user name is empty";

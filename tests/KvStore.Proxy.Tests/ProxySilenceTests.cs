@@ -5,6 +5,7 @@ using KvStore.Protocol;
 namespace KvStore.Proxy.Tests;
 
 /// <summary>Members behind a proxy that stop answering without closing their connections, or come back with other data.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ProxySilenceTests(Members members)
 {
     /// <summary>Method: two links to one member stand for two members. The proxy sends no pings.</summary>

@@ -4,6 +4,7 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class TcpGatewayTests
 {
     [Fact]

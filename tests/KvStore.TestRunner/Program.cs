@@ -1,35 +1,33 @@
 namespace KvStore.TestRunner;
 
-/// <summary>
-/// Runs test projects that are built: <c>kvstore-tests [--times] TESTS_FOLDER [PROJECT...]</c>. Without names, all of them. Those that start the
-/// server or kvctl begin when standard input ends: until then the programs may still be compiled. Any text on standard input says why the compilation
-/// failed.
-/// </summary>
+/// <summary>Runs test projects that are built. Without names, it runs all projects.</summary>
 internal static class Program
 {
-    /// <summary>The whole suite takes a third of it on two cores.</summary>
-    private static readonly TimeSpan RunLimit = TimeSpan.FromMinutes(25);
+    private const string Usage = "usage: kvstore-tests [--times] test|e2e|all|soak:CLASS[,CLASS...] TESTS_FOLDER [PROJECT...]";
 
     public static async Task<int> Main(string[] args)
     {
-        var times = args.Contains("--times");
-        if (args.Where(word => word != "--times").ToArray() is not [var folder, .. var names])
+        if (args.Where(word => word != "--times").ToArray() is not [var which, var folder, .. var names] || SelectionOf(which) is not { } selection)
         {
-            await Console.Error.WriteLineAsync("usage: kvstore-tests [--times] TESTS_FOLDER [PROJECT...]");
+            await Console.Error.WriteLineAsync(Usage);
             return 2;
         }
 
-        using var limit = new CancellationTokenSource(RunLimit);
-        // The console's own asynchronous reads are not.
-        var programs = Task.Run(Console.In.ReadToEnd);
-        var runs = await new Schedule(TestProject.Find(folder, names), programs, Console.Out).RunAsync(limit.Token);
-        if (times)
+        using var limit = new CancellationTokenSource(selection.RunLimit);
+        var runs = await new Schedule(TestProject.Find(folder, names), selection, Console.Out).RunAsync(limit.Token);
+        if (args.Contains("--times"))
             TimesReport.Write(runs, Console.Out);
-        var problem = await programs;
-        Console.Write(problem);
-        var passed = runs.Sum(run => run.Passed);
-        var failed = runs.Sum(run => run.Failed) + (problem.Length == 0 ? 0 : 1);
+        var (passed, failed) = (runs.Sum(run => run.Passed), runs.Sum(run => run.Failed));
         Console.WriteLine($"{passed} passed, {failed} failed, {runs.Sum(run => run.Skipped)} skipped");
         return failed == 0 && passed != 0 ? 0 : 1;
     }
+
+    private static Selection? SelectionOf(string word) => word.Split(':') switch
+    {
+        ["test"] => Selection.Test,
+        ["e2e"] => Selection.EndToEnd,
+        ["all"] => Selection.All,
+        ["soak", var classes] => Selection.Soak(classes.Split(',')),
+        _ => null,
+    };
 }

@@ -9,14 +9,8 @@ namespace KvStore.TestRunner;
 /// One run of a project's program. It reads what xunit reports while the tests run, so that a test that hangs is named, with the stacks of its
 /// process, and ended. <c>tell</c> takes what is worth reading before the run is over.
 /// </summary>
-internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<string> tell)
+internal sealed class ProjectRun(TestProject project, Selection selection, bool isQuiet, Action<string> tell)
 {
-    /// <summary>A test that takes longer is named. No test takes half of it on an idle machine.</summary>
-    private static readonly TimeSpan LongTest = TimeSpan.FromMinutes(2);
-
-    /// <summary>A test that takes longer hangs, on a busy machine too, and ends its project.</summary>
-    private static readonly TimeSpan TestLimit = TimeSpan.FromMinutes(6);
-
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<string, RunningTest> _running = [];
@@ -45,6 +39,11 @@ internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<strin
     public string Summary => string.Create(CultureInfo.InvariantCulture,
         $"{Name,-32} {Passed,5} passed {Failed,3} failed {Skipped,3} skipped {Time.TotalSeconds,5:0} s");
 
+    private TimeSpan TestLimit => selection.TestLimit;
+
+    /// <summary>A test that takes longer is named. No test takes half of it on an idle machine.</summary>
+    private TimeSpan LongTest => TestLimit / 3;
+
     public async Task RunAsync(CancellationToken stop)
     {
         var began = Stopwatch.GetTimestamp();
@@ -53,7 +52,7 @@ internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<strin
         var errors = ReadAsync(process.StandardError, OnOtherOutput);
         var ended = process.WaitForExitAsync(CancellationToken.None);
         using var timer = new PeriodicTimer(CheckInterval);
-        while (!ended.IsCompleted && await timer.WaitForNextTickAsync(CancellationToken.None))
+        while (await Task.WhenAny(ended, timer.WaitForNextTickAsync(CancellationToken.None).AsTask()) != ended)
         {
             if (LongTests() is { Length: > 0 } tests)
                 tell($"{Name}: these tests take over {LongTest.TotalMinutes} minutes: {string.Join(", ", tests)}\n{StackReport.Of(process.Id)}");
@@ -78,7 +77,7 @@ internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<strin
         string[] words =
         [
             "-c", "TIMEFORMAT='processor time: %U %S'; time \"$0\" \"$@\"", project.Program, "-reporter", "json", "-noColor", "-noAutoReporters",
-            isQuiet ? "-trait" : "-trait-", "Machine=quiet",
+            isQuiet ? "-trait" : "-trait-", "Machine=quiet", .. selection.Filter,
         ];
         var start = new ProcessStartInfo("bash", words) { RedirectStandardOutput = true, RedirectStandardError = true, RedirectStandardInput = true };
         // Else each process that speaks TLS reads all certificates that the machine trusts: a tenth of a second, a thousand times in a run.
@@ -158,6 +157,8 @@ internal sealed class ProjectRun(TestProject project, bool isQuiet, Action<strin
             case "test-finished":
                 _running.Remove(id, out var test);
                 _times.Add(new TestTime(test!.Name, Stopwatch.GetElapsedTime(test.Began)));
+                if (selection.ShowsOutput && TextOf(report, "Output") is { Length: > 0 } written)
+                    tell($"{test.Name}\n{written.TrimEnd()}");
                 break;
             case "test-assembly-finished":
                 _isWhole = true;

@@ -1,10 +1,7 @@
 namespace KvStore.TestRunner;
 
-/// <summary>
-/// Runs projects side by side, and after them, one by one, the tests that need a quiet machine. Projects that start programs come last, and wait
-/// for the task that ends when the programs are made.
-/// </summary>
-internal sealed class Schedule(IReadOnlyList<TestProject> projects, Task programs, TextWriter output)
+/// <summary>Runs projects side by side, and after them, one by one, the tests that need a quiet machine.</summary>
+internal sealed class Schedule(IReadOnlyList<TestProject> projects, Selection selection, TextWriter output)
 {
     /// <summary>Most projects run some tests at once, and wait for processes and clocks a part of their time: two more than cores keep these busy.</summary>
     private static readonly int ProjectsAtOnceMax = Environment.ProcessorCount + 2;
@@ -13,13 +10,9 @@ internal sealed class Schedule(IReadOnlyList<TestProject> projects, Task program
     {
         var runs = new List<ProjectRun>();
         var sideBySide = new ParallelOptions { MaxDegreeOfParallelism = ProjectsAtOnceMax };
-        await Parallel.ForEachAsync(projects.OrderBy(project => project.StartsPrograms), sideBySide, async (project, _) =>
-        {
-            if (project.StartsPrograms)
-                await programs;
-            await AddAsync(project, isQuiet: false);
-        });
-        foreach (var project in projects.Where(project => project.HasQuietTests))
+        await Parallel.ForEachAsync(projects, sideBySide, async (project, _) => await AddAsync(project, isQuiet: false));
+        // Quiet tests are in the other tiers (TierTests), and each program that is asked for them costs half a second.
+        foreach (var project in selection == Selection.Test ? [] : projects)
             await AddAsync(project, isQuiet: true);
         return runs;
 
@@ -31,8 +24,10 @@ internal sealed class Schedule(IReadOnlyList<TestProject> projects, Task program
 
         async Task AddAsync(TestProject project, bool isQuiet)
         {
-            var run = new ProjectRun(project, isQuiet, Tell);
+            var run = new ProjectRun(project, selection, isQuiet, Tell);
             await run.RunAsync(stop);
+            if (run.Passed + run.Failed + run.Skipped == 0)
+                return;
             lock (runs)
                 runs.Add(run);
             Tell(string.Join('\n', run.Failures.Prepend(run.Summary)));

@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>Runs the jq command of docs/operations/AUDIT-LINES.md on the lines of a member.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class AuditRecipeTests
 {
     private const string Wanted = "/app/config";

@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>Runs every block of docs/operations/ARCHIVE*.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class ArchiveManualTests : IDisposable
 {
     private readonly TestFolder _folder = new();

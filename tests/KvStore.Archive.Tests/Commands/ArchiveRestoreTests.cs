@@ -4,6 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {
     [Fact]

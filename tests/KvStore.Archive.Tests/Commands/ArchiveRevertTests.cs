@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>The member takes at most 20 operations in a transaction.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {
     [Fact]

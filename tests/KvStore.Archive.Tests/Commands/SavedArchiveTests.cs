@@ -1,6 +1,7 @@
 namespace KvStore.Archive.Tests;
 
 /// <summary>kvctl reads what a simulated cluster has archived. No member runs.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SavedArchiveTests : IAsyncDisposable
 {
     private readonly ArchivingMember _ctl = new();

@@ -6,6 +6,7 @@ using static KvStore.Decoding.Tests.Samples;
 namespace KvStore.Archive.Tests;
 
 /// <summary>`--decode` in each command that has it, and the blocks of docs/DECODING.md. KvStore.Decoding.Tests has the forms of values.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {
     [Fact]

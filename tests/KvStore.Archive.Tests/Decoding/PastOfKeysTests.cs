@@ -9,6 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>`history` and `get --snapshot`, on KvStore and on etcd.</summary>
+[Trait("Tier", "e2e")]
 public sealed class PastOfKeysTests : IAsyncDisposable
 {
     private readonly ArchivingMember _owner = new();

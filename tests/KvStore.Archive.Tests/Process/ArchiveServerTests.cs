@@ -5,6 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ArchiveServerTests
 {
     [Fact]

@@ -1,6 +1,7 @@
 namespace KvStore.Archive.Tests;
 
 /// <summary>Kubernetes' own API server and its controllers of namespaces and garbage, on loopback, with a KvStore member that has an archive.</summary>
+[Trait("Tier", "soak")]
 public sealed class KubernetesRevertTests
 {
     private static readonly string[] Kinds = ["configmaps", "secrets", "serviceaccounts", "deployments", "replicasets"];

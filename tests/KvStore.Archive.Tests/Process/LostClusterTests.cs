@@ -11,6 +11,7 @@ namespace KvStore.Archive.Tests;
 /// <summary>All members are killed under load, and their disks deleted. KVSTORE_ARCHIVE_ROUNDS sets the number of rounds.</summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Machine", "quiet")]
+[Trait("Tier", "e2e")]
 public sealed class LostClusterTests(Minio minio, ITestOutputHelper output) : IClassFixture<Minio>
 {
     private const int PutsPerSecond = 2000;

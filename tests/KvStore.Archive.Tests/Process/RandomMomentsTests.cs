@@ -11,6 +11,7 @@ using KvStore.StateMachine;
 namespace KvStore.Archive.Tests;
 
 /// <summary>A real member with authentication. What its API showed at a moment is compared with what the archive restores for that time.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RandomMomentsTests
 {
     private const int Moments = 100;

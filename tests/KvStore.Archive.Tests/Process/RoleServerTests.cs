@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>A real member finds a role. A fault here could send a request to Amazon, so the test runs where there is only loopback.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RoleServerTests
 {
     [Fact]

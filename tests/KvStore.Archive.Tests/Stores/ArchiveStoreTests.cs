@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>Files, a real S3 server and the simulator's store keep the same contract.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisposable
 {
     private readonly TestFolder _folder = new();

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>A client of three members while the one that leads is killed.</summary>
+[Trait("Tier", "e2e")]
 public sealed class FailoverTests
 {
     private const int Writers = 4;

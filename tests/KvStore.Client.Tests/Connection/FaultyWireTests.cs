@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Answers that are lost on their way, and members that fall silent.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class FaultyWireTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

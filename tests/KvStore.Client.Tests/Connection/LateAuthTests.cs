@@ -9,6 +9,7 @@ namespace KvStore.Client.Tests;
 /// Clients that were given a user and a password, and made their first call while nobody had to log in: they log in when they are
 /// first refused, whatever it is that is refused first.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class LateAuthTests
 {
     [Theory]

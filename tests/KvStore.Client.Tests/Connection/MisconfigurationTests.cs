@@ -7,6 +7,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Options that can never work fail without a pause, and the error names the endpoint and the cause.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class MisconfigurationTests(Members members, TlsMembers secured) : IClassFixture<TlsMembers>
 {
     private readonly SkippedPauses _time = new();

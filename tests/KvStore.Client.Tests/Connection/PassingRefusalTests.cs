@@ -4,6 +4,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client.Tests;
 
 /// <summary>Refusals after which nothing was done and that another attempt may not get: users who are being changed, and members without a vote.</summary>
+[Trait("Tier", "e2e")]
 public sealed class PassingRefusalTests
 {
     private static readonly GrpcStatus Overtaken = new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");

@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>Passwords and certificates against real servers.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SecurityTests
 {
     /// <summary>

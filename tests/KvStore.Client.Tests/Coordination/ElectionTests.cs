@@ -5,6 +5,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Elections on both servers, together with candidates that the servers themselves stand for.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class ElectionTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Locks on both servers.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class LockTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

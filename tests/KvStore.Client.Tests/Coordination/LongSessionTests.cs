@@ -2,6 +2,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Times that people write for "for ever", where .NET's timers end after 49 days.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class LongSessionTests(Members members)
 {
     [Theory]

@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>The queue of locks and elections after errors that do not pass.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class SessionQueueTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Leases kept alive, and what their owners hear when they are not.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class SessionTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

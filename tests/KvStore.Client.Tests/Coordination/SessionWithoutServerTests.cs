@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>What a session's owner hears when nobody renews its lease.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SessionWithoutServerTests
 {
     [Fact]

@@ -5,6 +5,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Common uses of the client, which docs/CLIENT.md and the packages' pages quote, run against a member of ours and one of etcd's.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class ClientExamples(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -6,6 +6,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>What docs/CLIENT.md shows of connecting and of hosting.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class HostingExamples(Members members)
 {
     [Fact]

@@ -8,6 +8,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Keys as an application's configuration.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class ConfigurationTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -12,6 +12,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Options that follow a prefix, and configuration that says why it is missing.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class OptionsTests(Members members)
 {
     [Fact]

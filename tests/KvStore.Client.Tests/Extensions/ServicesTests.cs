@@ -7,6 +7,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Clients and health checks in a container.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class ServicesTests(Members members)
 {
     [Fact]

@@ -5,6 +5,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>The default settings, while the process of one of three members is stopped.</summary>
 [Trait("Machine", "quiet")]
+[Trait("Tier", "e2e")]
 public sealed class FrozenMemberTests(ITestOutputHelper output)
 {
     /// <summary>Method: the leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at that member.</summary>

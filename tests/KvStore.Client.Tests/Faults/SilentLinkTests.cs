@@ -6,6 +6,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>One fault at a time, between a client without pings or a time limit and one member.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class SilentLinkTests(Members members)
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);

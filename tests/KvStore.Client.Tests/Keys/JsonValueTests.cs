@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Objects as JSON, with source-generated metadata.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed partial class JsonValueTests(Members members)
 {
     [Fact]

@@ -5,6 +5,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Keys in the words of .NET, on both servers.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class KvTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

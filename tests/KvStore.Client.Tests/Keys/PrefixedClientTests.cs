@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>A client of a part of the keys neither reaches nor sees anything outside of it.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class PrefixedClientTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -4,6 +4,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Transactions written down with the builder, on both servers.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class TransactionTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

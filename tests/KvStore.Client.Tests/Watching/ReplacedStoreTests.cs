@@ -8,6 +8,7 @@ using Microsoft.Extensions.Configuration;
 namespace KvStore.Client.Tests;
 
 /// <summary>A store that comes back with a lower revision.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ReplacedStoreTests
 {
     [Theory]

@@ -8,6 +8,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Many watches on one client. They share streams, and one of them must not disturb the others.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class SharedStreamTests(Members members)
 {
     /// <summary>More than there are streams, so that each stream has several.</summary>

@@ -8,6 +8,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Each watch of a shared stream gets its own confirmation, in whichever order they come.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class WatchConfirmationTests(Members members)
 {
     /// <summary>Method: the proxy confirms keys that another client watches at once, and the others when its member has answered.</summary>

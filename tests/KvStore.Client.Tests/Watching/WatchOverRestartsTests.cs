@@ -3,6 +3,7 @@ using KvStore.Primitives;
 namespace KvStore.Client.Tests;
 
 /// <summary>Watches on servers of this class's own, which are compacted, killed and started again.</summary>
+[Trait("Tier", "e2e")]
 public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
 {
     public static TheoryData<string> Both => Members.Both;

@@ -2,6 +2,7 @@ namespace KvStore.Client.Tests;
 
 /// <summary>Watches on both servers.</summary>
 [Collection(MembersCollection.Name)]
+[Trait("Tier", "e2e")]
 public sealed class WatchTests(Members members)
 {
     public static TheoryData<string> Both => Members.Both;

@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Words and lines are bytes, one char each. KvStore.Interop.Tests/Terminals has them from a shell.</summary>
+[Trait("Tier", "e2e")]
 public sealed class BytesTests(OneMember member)
 {
     /// <summary>The last byte of "voilà" is one that .NET calls a blank.</summary>

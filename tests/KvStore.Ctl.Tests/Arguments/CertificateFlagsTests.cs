@@ -2,6 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class CertificateFlagsTests
 {
     /// <summary>Method: a member that wants a client's certificate; the authority is known, skipped, or missing.</summary>

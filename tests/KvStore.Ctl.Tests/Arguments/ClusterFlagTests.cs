@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>`--cluster`: asked at one member, every member is meant.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ClusterFlagTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>The global flags reach the client that they describe, and the cluster.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ConnectionFlagsTests(OneMember member)
 {
     [Theory]

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>The text of help is this program's own; what it names is all that etcdctl's names.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class HelpTests
 {
     /// <summary>A comparison that lost its commands would be green (C18).</summary>

@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Input without an end is refused in words, after a small part of it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class HugeInputTests(OneMember member)
 {
     private const string TooLarge = "Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max";

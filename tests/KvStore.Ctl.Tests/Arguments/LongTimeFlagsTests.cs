@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Durations that people set to "for ever", and those that switch a limit off.</summary>
+[Trait("Tier", "e2e")]
 public sealed class LongTimeFlagsTests(OneMember member)
 {
     [Theory]

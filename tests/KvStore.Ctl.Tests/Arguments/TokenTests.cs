@@ -6,6 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class TokenTests
 {
     /// <summary>Method: a token fetched elsewhere is enough; a wrong one and none are refused in the server's words.</summary>

@@ -2,6 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class CompletionTests
 {
     [Theory]

@@ -7,6 +7,7 @@ using static KvStore.Ctl.Tests.RunningConsole;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ConsoleApiTests(OneMember member)
 {
     [Fact]

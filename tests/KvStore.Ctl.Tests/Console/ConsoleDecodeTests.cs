@@ -8,6 +8,7 @@ using static KvStore.Ctl.Tests.RunningConsole;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ConsoleDecodeTests(OneMember member)
 {
     /// <summary>Its length divides by three, so its base64 is the same at the end of any text.</summary>

@@ -6,6 +6,7 @@ using static KvStore.Ctl.Tests.RunningConsole;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ConsoleEditTests(OneMember member)
 {
     [Theory]

@@ -5,6 +5,7 @@ using static KvStore.Ctl.Tests.RunningConsole;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class ConsoleScanTests(OneMember member)
 {
     [Fact]

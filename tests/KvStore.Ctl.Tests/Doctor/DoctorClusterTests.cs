@@ -5,6 +5,7 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Faults in clusters of real processes. A test plants several, one after the other, because starting members is what costs time.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DoctorClusterTests : IDisposable
 {
     private readonly TestFolder _folder = new();

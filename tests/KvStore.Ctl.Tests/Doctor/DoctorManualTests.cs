@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>What the findings point to exists, and the manual and the alerts agree with them.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DoctorManualTests
 {
     private static readonly string Checks = string.Concat(

@@ -9,6 +9,7 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Faults of a single real member: its space, memory, disk, archive and port.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DoctorMemberTests(OneMember other) : IDisposable
 {
     private const string Usual = $"{Open},{Slow}";

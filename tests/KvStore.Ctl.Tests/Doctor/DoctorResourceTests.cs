@@ -9,6 +9,7 @@ using static KvStore.Ctl.Tests.Consultation;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Real members with few descriptors, or with the smallest budget, so that a few megabytes fill their buffers and queues.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DoctorResourceTests : IDisposable
 {
     private const string Usual = $"{Open},{Slow}", SmallBudget = "--memory-bytes=64MiB";

@@ -4,6 +4,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class MirrorReportTests(OneMember member)
 {
     /// <summary>Method: a clock that runs a hundred times as fast; the mirror is a second prefix of the same member.</summary>

@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>etcdctl's exit codes, each from the program as a script runs it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

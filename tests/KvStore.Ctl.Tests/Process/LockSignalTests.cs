@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>`lock` and `elect` in the background of a script release what they hold when they are ended. The exit codes are those of etcdctl 3.5.</summary>
+[Trait("Tier", "e2e")]
 public sealed class LockSignalTests(OneMember member)
 {
     private const int HangUp = 1;

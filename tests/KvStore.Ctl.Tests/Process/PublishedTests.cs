@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>The program as it is handed out; the other tests start it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class PublishedTests
 {
     /// <summary>Code compiled ahead of time is what makes a command start fast; the time itself is the machine's.</summary>

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>An operator sees which release runs, and scripts for etcd see what they know.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ReleaseTests(OneMember member)
 {
     internal static readonly string Release = typeof(CommandTree).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;

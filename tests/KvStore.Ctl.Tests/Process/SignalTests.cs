@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>A signal ends the program as it ends etcdctl: the shell that waits for it is told of the signal, and not of a number that stands for it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SignalTests(OneMember member)
 {
     private const string Interrupt = "\u0003";

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Commands that wait for long, while their connection goes silent. They send no pings, and the member answers new connections.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SilentMemberTests(OneMember member)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);

@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>The terminal is left as it was. Method: a script on a terminal of its own compares `stty -g` before and after.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TerminalSettingsTests(OneMember member)
 {
     [Theory]

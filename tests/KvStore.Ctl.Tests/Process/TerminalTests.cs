@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>Long work on a terminal of its own (util-linux `script`), which is typed into as a user does.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
 {
     /// <summary>Ctrl+C, which the terminal turns into SIGINT.</summary>

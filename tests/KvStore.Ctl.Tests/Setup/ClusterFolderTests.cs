@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>`cluster` and `cert` without a running cluster.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ClusterFolderTests : IDisposable
 {
     private static readonly string[] Three = ["cluster", "create", "member1=10.0.0.1", "member2=10.0.0.2", "member3=10.0.0.3"];

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>`snapshot restore --replace` and `snapshot bump`. The member has k=old in its snapshot, and k=new in its data.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DataReplacementTests : IDisposable
 {
     private readonly SetupMachine _machine = new();

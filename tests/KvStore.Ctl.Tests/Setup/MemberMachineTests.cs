@@ -3,6 +3,7 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>`member install` and `member configure`, with members that run on what they have written.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MemberMachineTests : IDisposable
 {
     private readonly SetupMachine _machine = new();

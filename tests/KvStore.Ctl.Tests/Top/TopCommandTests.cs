@@ -3,6 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class TopCommandTests(OneMember member)
 {
     private static readonly string[] Patient = ["--command-timeout=1m", "--dial-timeout=1m"];

@@ -10,6 +10,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Passwords as etcd's data has them.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class AuthInteropTests
 {
     private const string CheapHashes = "--bcrypt-cost=4";

@@ -6,6 +6,7 @@ namespace KvStore.Interop.Tests;
 /// Acceptance: what the script of one member leaves out, against three members over mutual TLS: `--cluster`, several endpoints, members
 /// that come and go, leaders that move, the flags of TLS. Left out besides: which member answers where several may.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class ClusterComparisonTests
 {
     /// <summary>A comparison that lost its lines would be green (C18).</summary>

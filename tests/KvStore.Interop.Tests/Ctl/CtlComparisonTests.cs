@@ -9,6 +9,7 @@ namespace KvStore.Interop.Tests;
 /// <remarks>
 /// Left out: the text of help, the Go client's log, times and sizes, ids of leases.
 /// </remarks>
+[Trait("Tier", "e2e")]
 public sealed class CtlComparisonTests
 {
     /// <summary>A comparison that lost its lines would be green (C18).</summary>

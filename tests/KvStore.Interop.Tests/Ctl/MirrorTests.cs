@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>`kvctl make-mirror` between servers of both kinds.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MirrorTests
 {
     private const int CopiedCount = 300;

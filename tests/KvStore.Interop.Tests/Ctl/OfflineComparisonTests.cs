@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Acceptance: scripts of etcdutl work with kvctl under that name, and kvctl does to our data directories what etcdutl does to etcd's.</summary>
+[Trait("Tier", "e2e")]
 public sealed class OfflineComparisonTests
 {
     /// <summary>A comparison that lost its lines would be green (C18).</summary>

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>The client library against a real server that goes away and comes back.</summary>
+[Trait("Tier", "e2e")]
 public sealed class WatcherTests
 {
     /// <summary>Method: kill the server between two writes of a watched key; the one reader sees each revision once, in order.</summary>

@@ -8,6 +8,7 @@ namespace KvStore.Interop.Tests;
 /// The same seeded sequence of requests to etcd 3.5 and to us gets the same answers field by field. KVSTORE_DIFFERENTIAL sets the
 /// number of requests (20,000 in the acceptance run), KVSTORE_SEED the seed.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class DifferentialTests
 {
     private const int WatchersMax = 60;

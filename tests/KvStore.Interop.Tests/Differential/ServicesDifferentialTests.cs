@@ -7,6 +7,7 @@ namespace KvStore.Interop.Tests;
 /// authentication on and off, each request as a message or as JSON. KVSTORE_DIFFERENTIAL and KVSTORE_SEED as in
 /// <see cref="DifferentialTests"/>.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class ServicesDifferentialTests(ITestOutputHelper output)
 {
     private const int LogInEvery = 50;

@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>The client of an older generation, too, sees the same in our server as in etcd's; that of 3.5 runs the scripts of <see cref="CtlComparisonTests"/>.</summary>
+[Trait("Tier", "e2e")]
 public sealed class EtcdctlTests
 {
     /// <summary>A comparison that lost its lines would be green (C18).</summary>

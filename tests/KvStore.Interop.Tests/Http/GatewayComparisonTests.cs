@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Our JSON gateway beside etcd's: the same requests, right and wrong ones, get the same status and the same JSON.</summary>
+[Trait("Tier", "e2e")]
 public sealed class GatewayComparisonTests
 {
     private const int DifferencesShown = 20;

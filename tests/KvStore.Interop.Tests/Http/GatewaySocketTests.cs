@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>The gateway over a WebSocket beside etcd's: the same messages get the same messages.</summary>
+[Trait("Tier", "e2e")]
 public sealed class GatewaySocketTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Calls that Grpc.AspNetCore would answer in its own way. Clients must see etcd's HTTP status, gRPC code and text.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MalformedCallTests
 {
     private static readonly byte[] Range = Http2Wire.Message([0x0a, 1, (byte)'a']);

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>/metrics beside etcd's: the same families with their kinds, labels and buckets.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class MetricsContractTests
 {
     /// <summary>Calls, so that what has labels has samples.</summary>

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>/health, /livez, /readyz and what belongs to them, beside etcd's: status, headers and body, with and without alarms.</summary>
+[Trait("Tier", "e2e")]
 public sealed class PlainPathComparisonTests
 {
     private static readonly string[] Paths =

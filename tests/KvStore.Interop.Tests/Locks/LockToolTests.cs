@@ -7,6 +7,7 @@ namespace KvStore.Interop.Tests;
 /// `lock` and `elect` of etcdctl and of kvctl share one queue. Each waits for the other, prints what etcdctl prints and ends with its exit codes, on
 /// our server and on etcd.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

@@ -10,6 +10,7 @@ namespace KvStore.Interop.Tests;
 /// C15 with real processes: one of three members was restored from a snapshot that differs in one value, as a member would whose disk
 /// had lied.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class CorruptMemberTests : IDisposable
 {
     private readonly TestFolder _folder = new();

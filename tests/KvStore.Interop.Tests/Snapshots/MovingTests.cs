@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Clusters move between etcd and this server by a snapshot: contents, revisions, leases and HashKV are the same on both sides.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MovingTests
 {
     /// <summary>Some megabytes: etcd's file has a tree of several levels then, and the snapshot comes in many pieces.</summary>

@@ -7,15 +7,14 @@ using static KvStore.Interop.Tests.EtcdCluster;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Members of etcd whose databases differ. etcd's file has no checksums, so the tests change bytes in it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TakeoverComparisonTests
 {
-    private const string Compared = "a majority has the same";
+    internal const string Compared = "a majority has the same";
 
-    private const string Value = "the value of all members";
+    internal const string Value = "the value of all members";
 
-    private static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
-
-    private static bool IsLongRun => Environment.GetEnvironmentVariable("KVSTORE_TAKEOVERS") is not null;
+    internal static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
 
     /// <summary>The initial corruption check, which kubeadm switches on, would stop that member before its repair.</summary>
     [Fact]
@@ -38,44 +37,6 @@ public sealed class TakeoverComparisonTests
         Directory.GetFiles(kept, "*.sst").Should().NotBeEmpty();
     }
 
-    /// <summary>The others wait far longer for an election. The repair is killed while it writes the new store, and done again.</summary>
-    [Fact]
-    public async Task Leader_ThatDiffers_IsRepaired_AlsoAfterAKillDuringTheRepair()
-    {
-        Assert.SkipUnless(IsLongRun, "needs KVSTORE_TAKEOVERS");
-        using var cluster = await StoppedAsync(behind: 0);
-        using var disk = await HangingDisk.CreateAsync();
-        await ChangeAsync(cluster, "m3", Value, "THE");
-        foreach (var member in cluster.Members[..2])
-            cluster.StartBeside(member, Checkout.Server, "--election-timeout=15000");
-        disk.Hang(DiskCall.Sync, "snap/kvstore/db-2");
-        var etcd = cluster.Members[2];
-        using var killed = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort, etcd.Arguments, disk.Environment);
-        killed.Start();
-        await disk.UntilHeldAsync();
-        killed.Process.Errors.Should().Contain("became leader");
-        await killed.KillAsync();
-
-        var odd = cluster.Start(2, Checkout.Server);
-        await UntilLoggedAsync(odd, Compared);
-        using var client = cluster.Client(user: null, odd);
-        (await client.Kv.RangeAsync(Key)).Kvs.Single().Value.ToStringUtf8().Should().Be(Value);
-        (await client.Maintenance.AlarmsAsync()).Alarms.Should().BeEmpty();
-    }
-
-    [Fact]
-    public async Task TwoMembers_ThatDiffer_RaiseTheAlarm_IfTheThirdStaysAway()
-    {
-        Assert.SkipUnless(IsLongRun, "needs KVSTORE_TAKEOVERS");
-        using var cluster = await StoppedAsync(behind: 0);
-        await ChangeAsync(cluster, "m1", Value, "THE");
-        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync()));
-        await UntilAsync(() => cluster.Members.Exists(Raised), () => cluster.Members[0].Process.Errors);
-
-        cluster.Members.Should().NotContain(static member => Fetched(member));
-        cluster.Members.Find(Raised)!.Process.Errors.AsSpan().Count("different states").Should().Be(5, "the third had time to come");
-    }
-
     /// <summary>The first member is behind, and so receives the store of the second, which has another password.</summary>
     [Fact]
     public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheSoundMember()
@@ -91,28 +52,12 @@ public sealed class TakeoverComparisonTests
         (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
     }
 
-    /// <summary>One has another value, and one another password.</summary>
-    [Fact]
-    public async Task Members_WithoutAMajority_RaiseTheAlarm_AndReplaceNothing()
-    {
-        Assert.SkipUnless(IsLongRun, "needs KVSTORE_TAKEOVERS");
-        using var cluster = await StoppedAsync(behind: 0);
-        await ChangeAsync(cluster, "m1", Value, "THE");
-        await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
-        await cluster.StartAllAsync(Checkout.Server);
-        await UntilAsync(() => cluster.Members.Exists(Raised), () => cluster.Members[0].Process.Errors);
+    internal static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
 
-        using var client = cluster.Client(user: null, cluster.Members[2]);
-        (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
-        cluster.Members.Should().NotContain(static member => Fetched(member));
-    }
-
-    private static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
-
-    private static bool Fetched(ServerProcess member) => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
+    internal static bool Fetched(ServerProcess member) => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
 
     /// <summary>The members that are behind are the first ones. They stop before the key is written.</summary>
-    private static async Task<EtcdCluster> StoppedAsync(int behind, params string[] flags)
+    internal static async Task<EtcdCluster> StoppedAsync(int behind, params string[] flags)
     {
         var cluster = await StartAsync(3, _ => flags);
         try
@@ -139,7 +84,7 @@ public sealed class TakeoverComparisonTests
         }
     }
 
-    private static async Task ChangeAsync(EtcdCluster cluster, string member, string text, string newStart)
+    internal static async Task ChangeAsync(EtcdCluster cluster, string member, string text, string newStart)
     {
         var path = cluster.PathOf(member + "/member/snap/db");
         var bytes = await File.ReadAllBytesAsync(path);

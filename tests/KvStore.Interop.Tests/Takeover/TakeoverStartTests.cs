@@ -8,6 +8,7 @@ using static KvStore.Interop.Tests.EtcdCluster;
 namespace KvStore.Interop.Tests;
 
 /// <summary>Starts on directories that etcd 3.5 wrote, their refusals, and the ways back.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TakeoverStartTests
 {
     private static readonly RangeRequest All = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };

@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>A cluster of etcd with TLS and users is taken over under load, with kills before and during the conversion.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
 {
     private const string Converted = "converted etcd's data directory";

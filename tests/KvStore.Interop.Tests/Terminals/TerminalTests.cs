@@ -6,6 +6,7 @@ namespace KvStore.Interop.Tests;
 /// Acceptance: kvctl in etcdctl's place where people and scripts meet it, on a terminal, in pipes, at signals and with closed outputs. Each row of
 /// testdata/rows.sh must print the same, byte by byte, and end with the same codes.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<TerminalRuns>
 {
     public static TheoryData<string> Rows => [.. TerminalRuns.Rows];

@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Load.Tests;
 
 /// <summary>`kvctl bench` against a member.</summary>
+[Trait("Tier", "e2e")]
 public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMember>
 {
     [Fact]

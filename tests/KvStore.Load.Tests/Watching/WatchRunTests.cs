@@ -3,6 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Load.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class WatchRunTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

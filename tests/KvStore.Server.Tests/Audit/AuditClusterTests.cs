@@ -14,6 +14,7 @@ namespace KvStore.Server.Tests;
 /// Two users per member make random calls, and give up on some. A lease expires, and the leadership moves. Then the three trails are
 /// compared with the history from a watch. A user's name begins with that of its member, and each value names its writer.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class AuditClusterTests
 {
     private const string Secret = "canary-";

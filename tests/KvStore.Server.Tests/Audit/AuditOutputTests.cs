@@ -6,6 +6,7 @@ using Serilog.Core;
 namespace KvStore.Server.Tests;
 
 /// <summary>--audit-log stdout.</summary>
+[Trait("Tier", "e2e")]
 public sealed class AuditOutputTests
 {
     [Fact]

@@ -13,6 +13,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Users in a cluster of three over mutual TLS: by certificate, by token, on every member alike.</summary>
+[Trait("Tier", "e2e")]
 public sealed class AuthClusterTests
 {
     private const string Canary = "canary-7f3a91";

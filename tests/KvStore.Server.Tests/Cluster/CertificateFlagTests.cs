@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Whose certificate is taken, as the flags say.</summary>
+[Trait("Tier", "e2e")]
 public sealed class CertificateFlagTests
 {
     private const string RefusedPeer = "rejected connection on peer endpoint";

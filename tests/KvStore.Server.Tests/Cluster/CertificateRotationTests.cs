@@ -9,6 +9,7 @@ namespace KvStore.Server.Tests;
 /// C16: authority, member and client certificates of a running cluster are replaced under load, in the order of etcd's own guide
 /// (both authorities, then the leaves, then the new authority alone), and nobody notices. Then what was replaced is proven to count.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);

@@ -8,6 +8,7 @@ namespace KvStore.Server.Tests;
 /// members end equal, and writes pause no longer than an election. KVSTORE_KILLS sets the number of kills (20 in the acceptance run).
 /// </summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "e2e")]
 public sealed class KillLoopTests(ITestOutputHelper output)
 {
     private const int Writers = 20;

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>`kvctl member replace` and learners that are promoted by the leader, with processes over mutual TLS.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MemberReplaceTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);

@@ -6,6 +6,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server.Tests;
 
 /// <summary>Members that come, fall behind, lose their disk and go.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MembershipTests
 {
     /// <summary>A short log, so that a member that is away for a moment needs a snapshot.</summary>

@@ -5,6 +5,7 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server.Tests;
 
 /// <summary>A caller with no certificate, or with one from an unknown CA, is refused. The log says why.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RefusalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -10,6 +10,7 @@ namespace KvStore.Server.Tests;
 /// KVSTORE_REPLACEMENTS sets the number of rounds (20 in the acceptance run), KVSTORE_SEED the moments.
 /// </summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "e2e")]
 public sealed class ReplaceKillTests(ITestOutputHelper output)
 {
     private const int Writers = 20;

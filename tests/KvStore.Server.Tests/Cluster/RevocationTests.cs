@@ -9,6 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>GHSA-3wh4-j44w-pg92: etcd forgot the revocation list on one listener, when gRPC and HTTP had separate ports.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RevocationTests
 {
     [Fact]

@@ -10,6 +10,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>A starting member accepts clients only once it can answer them. Clients that arrive earlier try the next member.</summary>
+[Trait("Tier", "e2e")]
 public sealed class StartingMemberTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

@@ -37,12 +37,18 @@ internal sealed class TlsCluster : IDisposable
         Directory.CreateDirectory(cluster.Certificates);
         foreach (var (name, content) in await CertificatesOfAll.Value)
             await File.WriteAllBytesAsync(Path.Combine(cluster.Certificates, name), content);
-        cluster._made = members;
-        cluster.Members = ServerProcess.Cluster(Checkout.Server, cluster._folder.Path, members, "https", name => [.. cluster.TlsFlags(name), .. further(name)]);
-        foreach (var member in cluster.Members)
-            member.Start();
-        foreach (var member in cluster.Members)
-            await member.UntilReadyAsync();
+        await cluster.StartMembersAsync(members, further);
+        return cluster;
+    }
+
+    /// <summary>Three members whose certificates kvctl has made, so that openssl is not needed. Their ports are not those that kvctl is told.</summary>
+    public static async Task<TlsCluster> StartWithCertificatesOfKvctlAsync()
+    {
+        var cluster = new TlsCluster();
+        var made = await ChildProcess.RunAsync(
+            Checkout.Ctl, ["cluster", "create", "--dir", cluster.Certificates, "m1=127.0.0.1:2379", "m2=127.0.0.1:2389", "m3=127.0.0.1:2399"]);
+        made.ExitCode.Should().Be(0, made.Errors);
+        await cluster.StartMembersAsync(3, static _ => []);
         return cluster;
     }
 
@@ -131,6 +137,16 @@ internal sealed class TlsCluster : IDisposable
         foreach (var member in Members.Concat(_retired))
             member.Dispose();
         _folder.Dispose();
+    }
+
+    private async Task StartMembersAsync(int members, Func<string, string[]> further)
+    {
+        _made = members;
+        Members = ServerProcess.Cluster(Checkout.Server, _folder.Path, members, "https", name => [.. TlsFlags(name), .. further(name)]);
+        foreach (var member in Members)
+            member.Start();
+        foreach (var member in Members)
+            await member.UntilReadyAsync();
     }
 
     private static async Task<IReadOnlyDictionary<string, byte[]>> MakeCertificatesOfAllAsync()

@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>C8, C11, C15 with real processes: directories that are emptied, copied or restored, and the last member of a cluster.</summary>
+[Trait("Tier", "e2e")]
 public sealed class WrongDataTests : IDisposable
 {
     private const string HasHistory = "the cluster's history has an ID";

@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>`kvstore check`, on an environment file with sound settings and one fault.</summary>
+[Trait("Tier", "e2e")]
 public sealed class CheckTests : IDisposable
 {
     private readonly TestFolder _folder = new();

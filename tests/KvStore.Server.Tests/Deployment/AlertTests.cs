@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Who is woken by an alert finds what to do.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class AlertTests
 {
     private static readonly string Guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md"));

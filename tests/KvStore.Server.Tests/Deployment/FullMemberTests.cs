@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>A member that is filled until it refuses writes: its figures say so, the alert rules see it in them, and the space comes back.</summary>
+[Trait("Tier", "e2e")]
 public sealed class FullMemberTests
 {
     private const long Quota = 8_000_000;

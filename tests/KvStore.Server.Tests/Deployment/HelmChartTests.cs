@@ -6,6 +6,7 @@ using YamlDotNet.RepresentationModel;
 namespace KvStore.Server.Tests;
 
 /// <summary>What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.</summary>
+[Trait("Tier", "e2e")]
 public sealed class HelmChartTests
 {
     /// <summary>Making keys is most of the time of a rendering.</summary>
@@ -17,7 +18,7 @@ public sealed class HelmChartTests
     {
         get
         {
-            Assert.SkipWhen(Checkout.Helm is null, "helm is missing: './build.sh test' brings it if micromamba is installed");
+            Assert.SkipWhen(Checkout.Helm is null, "helm is missing: './build.sh test-e2e' brings it if micromamba is installed");
             return Checkout.Helm;
         }
     }

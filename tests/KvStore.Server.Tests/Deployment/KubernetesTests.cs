@@ -5,6 +5,7 @@ using YamlDotNet.RepresentationModel;
 namespace KvStore.Server.Tests;
 
 /// <summary>The manifests start a member: their variables are read by the server's own reader, and their probes ask paths that it answers.</summary>
+[Trait("Tier", "e2e")]
 public sealed class KubernetesTests(SharedHttpMember shared)
 {
     private static readonly string Folder = Path.Combine(Checkout.Root, "deploy/kubernetes");

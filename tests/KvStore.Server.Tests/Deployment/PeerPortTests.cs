@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>In deploy/, members and applications have the same CA. An application must still not act as a member.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class PeerPortTests
 {
     private static readonly string[] FilesOfSettings = ["systemd/kvstore.env", "kubernetes/settings.yaml", "compose/compose.yaml", "certs/local-cluster.sh"];

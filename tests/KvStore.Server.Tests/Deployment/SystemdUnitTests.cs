@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>The unit says what the member needs; systemd itself reads it where it is installed.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SystemdUnitTests
 {
     private const string Analyzer = "/usr/bin/systemd-analyze";

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Members that find each other in a cluster that runs (--discovery-token), which is one of ours or etcd's.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RegistryDiscoveryTests
 {
     private const string Folder = "/_etcd/registry/the-token/";

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>A process without descriptors cannot write its log: connections meet their limit first, and the log says so.</summary>
+[Trait("Tier", "e2e")]
 public sealed class DescriptorTests(ITestOutputHelper output)
 {
     /// <summary>The hard limit of the member. The soft one is set lower, and the member raises it.</summary>

@@ -9,6 +9,7 @@ namespace KvStore.Server.Tests;
 /// processor time stay within a bound, and when the flood is over the processor is idle again. The cost of each flood is printed.
 /// </summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "e2e")]
 public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember shared) : IClassFixture<SharedFloodedMember>
 {
     private const int Connections = 30;

@@ -9,6 +9,7 @@ namespace KvStore.Server.Tests;
 /// Floods the client and peer ports with connections that never finish their TLS handshake. Callers with a certificate still connect. The stalled
 /// connections time out, and their cost is bounded.
 /// </summary>
+[Trait("Tier", "e2e")]
 public sealed class HandshakeFloodTests(ITestOutputHelper output)
 {
     private const int OnEachPort = 500;

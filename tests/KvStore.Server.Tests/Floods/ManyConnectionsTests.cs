@@ -10,6 +10,7 @@ namespace KvStore.Server.Tests;
 /// answered, a connection costs little, and what it cost is given back.
 /// </summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "e2e")]
 public sealed class ManyConnectionsTests(ITestOutputHelper output)
 {
     private const int Watchers = 1000;

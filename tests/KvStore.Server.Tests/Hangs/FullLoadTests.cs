@@ -7,6 +7,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>A member that is only busy does not count as sick. KVSTORE_LOAD_MINUTES=10 runs it.</summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "soak")]
 public sealed class FullLoadTests(ITestOutputHelper output)
 {
     private const int CallersOfAMember = 128;

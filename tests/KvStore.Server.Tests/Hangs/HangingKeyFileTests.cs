@@ -9,6 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Files of certificates and keys whose opening never returns, not even after they were replaced.</summary>
+[Trait("Tier", "e2e")]
 public sealed class HangingKeyFileTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Each read of a store that hangs blocks a thread. There are more such reads here than the pool could get threads for.</summary>
+[Trait("Tier", "e2e")]
 public sealed class HangingStoreTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>SIGTERM ends the process within ten seconds, whatever hangs.</summary>
+[Trait("Tier", "e2e")]
 public sealed class StopLimitTests
 {
     private const string TooLate = "could not stop in time, so the process ends now";

@@ -5,6 +5,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class CertificateExpiryTests
 {
     private static readonly DateTimeOffset Now = DateTimeOffset.UtcNow;

@@ -10,6 +10,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Which port serves what, and who may ask over plain HTTP.</summary>
+[Trait("Tier", "e2e")]
 public sealed class HttpListenerTests(SharedHttpMember shared)
 {
     [Fact]

@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Every family is there and moves when what it counts happens (TOB-010); etcd's dashboard and alerts find their series.</summary>
+[Trait("Tier", "e2e")]
 public sealed class MetricsTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

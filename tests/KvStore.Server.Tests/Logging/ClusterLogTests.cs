@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Each member logs what happens to the cluster, not only the member that was asked.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ClusterLogTests
 {
     [Fact]

@@ -9,6 +9,7 @@ using Serilog.Events;
 namespace KvStore.Server.Tests;
 
 /// <summary>Alerts and runbooks made for etcd search its log lines: where the event is the same, so is the line.</summary>
+[Trait("Tier", "e2e")]
 public sealed class EtcdLineTests : ILogEventSink
 {
     private readonly List<string> _lines = [];

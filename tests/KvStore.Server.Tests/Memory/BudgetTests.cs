@@ -8,6 +8,7 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the heap.</summary>
+[Trait("Tier", "e2e")]
 public sealed class BudgetTests
 {
     [Fact]

@@ -8,6 +8,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>Members in control groups of their own, whose limits they must find themselves. Needs root and the native server.</summary>
 [Collection(nameof(WholeMachine))]
+[Trait("Tier", "soak")]
 public sealed class ContainerTests(ITestOutputHelper output)
 {
     private const string Skipped = "set KVSTORE_MEMORY_SECONDS";

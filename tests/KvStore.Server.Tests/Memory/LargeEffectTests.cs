@@ -8,6 +8,7 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>Requests whose application needs much more memory than they have bytes. In the log, they would end every member.</summary>
+[Trait("Tier", "e2e")]
 public sealed class LargeEffectTests
 {
     private const string TooLarge = "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions";

@@ -5,6 +5,7 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>What a connection holds although none of its calls runs.</summary>
+[Trait("Tier", "e2e")]
 public sealed class OpenStreamTests
 {
     /// <summary>The web server keeps each stream for five seconds. All of them need more than the heap.</summary>

@@ -3,6 +3,7 @@ using KvStore.Api;
 
 namespace KvStore.Server.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class RuntimeMetricsTests(SharedHttpMember shared)
 {
     [Fact]

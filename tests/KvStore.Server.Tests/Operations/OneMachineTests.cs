@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>The blocks of the guide that need no systemd, cron or apt.</summary>
+[Trait("Tier", "e2e")]
 public sealed class OneMachineTests : IDisposable
 {
     private readonly LocalMachine _machine = new();

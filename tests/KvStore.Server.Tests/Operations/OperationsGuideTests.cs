@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Every command block of the guide has a test.</summary>
+[Trait("Tier", "e2e")]
 public sealed partial class OperationsGuideTests
 {
     [Fact]

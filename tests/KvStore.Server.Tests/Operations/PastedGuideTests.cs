@@ -3,6 +3,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Readers paste the guide into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
+[Trait("Tier", "e2e")]
 public sealed class PastedGuideTests : IDisposable
 {
     private const string Variables = """

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>The restore of the guide and that of members.sh, with real data in one folder. kubectl is a stand-in.</summary>
+[Trait("Tier", "e2e")]
 public sealed class RestoreTests : IDisposable
 {
     private static readonly string Guide = $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";

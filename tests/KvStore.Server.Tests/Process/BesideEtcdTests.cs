@@ -5,6 +5,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>The same words and files given to etcd and to this server: both start, or both refuse with the same text and exit code.</summary>
+[Trait("Tier", "e2e")]
 public sealed class BesideEtcdTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

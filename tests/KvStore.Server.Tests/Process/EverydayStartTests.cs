@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Starts, restarts and signals as scripts and unit files make them that were written for etcd.</summary>
+[Trait("Tier", "e2e")]
 public sealed class EverydayStartTests
 {
     private const int FileSizeSignal = 25;

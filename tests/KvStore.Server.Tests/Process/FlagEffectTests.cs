@@ -11,6 +11,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Flags whose effect is seen in what a running member answers.</summary>
+[Trait("Tier", "e2e")]
 public sealed class FlagEffectTests
 {
     // Of HTTP/2 (RFC 9113, 6): kinds of frames, and the setting for the number of streams.

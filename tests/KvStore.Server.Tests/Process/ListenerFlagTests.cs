@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Flags whose effect is seen on the wire or in files of a running member.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ListenerFlagTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

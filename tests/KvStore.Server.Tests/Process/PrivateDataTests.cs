@@ -8,6 +8,7 @@ namespace KvStore.Server.Tests;
 /// private, too, so its data stays closed if the data directory is opened later.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
+[Trait("Tier", "e2e")]
 public sealed class PrivateDataTests
 {
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;

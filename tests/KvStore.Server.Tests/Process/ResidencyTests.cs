@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>--memory-mlock, --memory-bytes and --warning-unary-request-duration on a running member.</summary>
+[Trait("Tier", "e2e")]
 public sealed class ResidencyTests
 {
     /// <summary>StartAsInEtcdTests has the case of a limit that is too low.</summary>

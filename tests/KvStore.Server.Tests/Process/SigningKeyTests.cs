@@ -9,6 +9,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Keys of signed tokens that change on disk while the member runs.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SigningKeyTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);

@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>A member with a heap of 128 MiB gets writes whose responses do not fit, one by one and all at once.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SmallHeapTests
 {
     private const string Write = """{"request_put":{"key":"dw=="}}""";

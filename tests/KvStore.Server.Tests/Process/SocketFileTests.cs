@@ -3,6 +3,7 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
+[Trait("Tier", "e2e")]
 public sealed class SocketFileTests : IDisposable
 {
     private readonly TestFolder _folder = new();

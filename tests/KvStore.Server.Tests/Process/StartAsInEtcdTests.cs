@@ -5,6 +5,7 @@ namespace KvStore.Server.Tests;
 
 /// <summary>Users, volumes and command lines with which etcd runs, with the real programs.</summary>
 [UnsupportedOSPlatform("windows")]
+[Trait("Tier", "e2e")]
 public sealed class StartAsInEtcdTests : IDisposable
 {
     private const UnixFileMode Private = (UnixFileMode)0b111_000_000;

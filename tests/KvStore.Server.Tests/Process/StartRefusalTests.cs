@@ -7,6 +7,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>Tests the output of a member that cannot start: one record that names the flag or the file, the exit code, and no stack trace.</summary>
+[Trait("Tier", "e2e")]
 public sealed class StartRefusalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

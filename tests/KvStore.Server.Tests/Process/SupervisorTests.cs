@@ -8,6 +8,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>The process as supervisors and harnesses meet it.</summary>
+[Trait("Tier", "e2e")]
 public sealed class SupervisorTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);

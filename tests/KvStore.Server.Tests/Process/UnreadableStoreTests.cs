@@ -4,6 +4,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>D10: a member whose files were emptied under it still knows its keys, but has nothing to answer with.</summary>
+[Trait("Tier", "e2e")]
 public sealed class UnreadableStoreTests
 {
     private const string Reason = "the storage failed; the process is stopping";

@@ -6,6 +6,7 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>--enable-distributed-tracing: spans as a collector sees them.</summary>
+[Trait("Tier", "e2e")]
 public sealed class TracingTests
 {
     private const string TraceId = "0af7651916cd43dd8448eb211c80319c";

@@ -30,7 +30,7 @@ public static class Checkout
     private static string Peer(string variable, string folder, string name)
     {
         var path = Path.Combine(Environment.GetEnvironmentVariable(variable) ?? Path.Combine(Root, folder), name);
-        return File.Exists(path) ? path : throw new FileNotFoundException($"{name} is not at {path}: './build.sh test' brings it, or set {variable}");
+        return File.Exists(path) ? path : throw new FileNotFoundException($"{name} is not at {path}: './build.sh test-e2e' brings it, or set {variable}");
     }
 
     /// <summary>

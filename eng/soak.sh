@@ -1,0 +1,70 @@
+# shellcheck shell=bash
+# Part of build.sh: the long runs. They come one after the other, because most need a quiet machine.
+
+# Prints a line for each run: its name, its project, its classes, and the variables that make them long. The simulator gets arguments instead.
+# $1 = the seed
+soak_runs() {
+  cat <<TABLE
+swarm         simulate --swarm 1800
+swarm-archive simulate --archive --seeds $1..$(($1 + 999))
+raft          Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
+leases        Node     LeaseTests KVSTORE_LEASES=1000000
+etcd-logs     Node     EtcdLogTests KVSTORE_ETCD_LOGS=100000
+decoder       Decoding HostileValueTests KVSTORE_DECODER_SEEDS=50000
+kills         Server   KillLoopTests,BusyDefragmentationTests KVSTORE_KILLS=20
+replacements  Server   ReplaceKillTests KVSTORE_REPLACEMENTS=20
+audit         Server   AuditClusterTests KVSTORE_AUDIT=5000
+hangs         Server   LongHangTests KVSTORE_HANG_SECONDS=30
+full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
+memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
+client        Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
+lost-cluster  Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
+kubernetes    Archive  KubernetesRevertTests,KubernetesDecodingTests KVSTORE_KUBERNETES=1
+takeovers     Interop  TakeoverUnderLoadTests,LongTakeoverComparisonTests KVSTORE_TAKEOVERS=20
+takeover-size Interop  TakeoverUnderLoadTests KVSTORE_TAKEOVER_MB=200
+differential  Interop  DifferentialTests,ServicesDifferentialTests KVSTORE_DIFFERENTIAL=20000
+membership    Interop  MembersDifferentialTests KVSTORE_DIFFERENTIAL=2000
+gateway       Interop  GatewayComparisonTests KVSTORE_GATEWAY=20000
+TABLE
+}
+
+# $1 = a project or `simulate`, the rest = as in the table. The last line of the output counts the tests; a run of the simulator counts as one.
+soak_run() {
+  local project=$1 classes=$2
+  shift
+  if [ "$project" != simulate ]; then env "${@:2}" "$TESTS" "soak:$classes" tests "KvStore.$project.Tests"
+  elif "$SIMULATOR" "$@"; then echo "1 passed, 0 failed, 0 skipped"
+  else return 1
+  fi
+}
+
+# The arguments are names of runs, or nothing for all, or `list`.
+soak() {
+  local seed=${KVSTORE_SEED:-$((RANDOM * 4096 + RANDOM))} runs=() name line words began counts passed=0 failed=0 skipped=0 to_repeat=()
+  [[ "$seed" =~ ^(0|[1-9][0-9]{0,8})$ ]] || die "KVSTORE_SEED is a number of at most nine digits, not '$seed'"
+  [ "$*" != list ] || { soak_runs "$seed"; return; }
+  [ $# != 0 ] || mapfile -t runs < <(soak_runs "$seed")
+  for name in "$@"; do
+    line=$(soak_runs "$seed" | awk -v name="$name" '$1 == name')
+    [ -n "$line" ] || die "there is no run '$name'; there are: $(soak_runs "$seed" | cut -d' ' -f1 | tr '\n' ' ')"
+    runs+=("$line")
+  done
+
+  build
+  if [[ "${runs[*]}" =~ \ (Server|Client|Archive|Interop)\  ]]; then need_peers; both_fast; fi
+  [[ "${runs[*]}" != *KVSTORE_KUBERNETES=* ]] || need_kubernetes
+  export KVSTORE_SEED=$seed
+  mkdir -p "$CACHE/soak"
+  for line in "${runs[@]}"; do
+    read -ra words <<<"$line"
+    name=${words[0]} began=$SECONDS counts=(0 1 0)
+    echo "== $name, with KVSTORE_SEED=$seed: ${words[*]:1}"
+    soak_run "${words[@]:1}" </dev/null | tee "$CACHE/soak/$name.log" || to_repeat+=("$name")
+    if [[ "$(tail -1 "$CACHE/soak/$name.log")" =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ skipped$ ]]; then counts=("${BASH_REMATCH[@]:1}"); fi
+    passed=$((passed + counts[0])) failed=$((failed + counts[1])) skipped=$((skipped + counts[2]))
+    echo "== $name took $((SECONDS - began)) s"
+  done
+  [ "${#to_repeat[@]}" = 0 ] || echo "To repeat what failed: KVSTORE_SEED=$seed ./build.sh soak ${to_repeat[*]}"
+  echo "$passed passed, $failed failed, $skipped skipped"
+  [ "${#to_repeat[@]}" = 0 ]
+}

@@ -1,0 +1,129 @@
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// The log, the store or the process of a member hangs, while every member has a client. The clients of the sound members lose no lease and
+/// wait at most 3 s for any answer. No watch has a gap, and all members end equal.
+/// </summary>
+internal sealed class HangRounds(ITestOutputHelper output)
+{
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    private readonly Dictionary<string, long> _acknowledged = new(StringComparer.Ordinal);
+    private readonly List<string> _faults = [];
+    private int _coldKey;
+
+    private enum Part
+    {
+        Log,
+        Store,
+        Process,
+    }
+
+    public async Task RunAsync(int members, TimeSpan hang, bool isEveryMember)
+    {
+        using var cluster = new HangingCluster();
+        await cluster.StartAsync(members);
+        await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(static member => member.Channel)]);
+        var first = (await cluster.Members[0].Channel.GetAsync("absent")).Header.Revision;
+        var watchers = cluster.Members.ToDictionary(static member => member, member => new GaplessWatcher(member.Channel, first));
+        try
+        {
+            foreach (var part in Enum.GetValues<Part>())
+            {
+                var (leader, _) = await cluster.UntilSoundAsync();
+                foreach (var victim in isEveryMember ? cluster.Members.OrderBy(member => member != leader).ToList() : [leader])
+                    await HangAsync(cluster, [.. watchers.Select(static one => new MemberClient(one.Key, one.Value))], victim, part, hang);
+            }
+
+            var last = await cluster.AssertAgreeAsync();
+            using var timeout = new CancellationTokenSource(Patience);
+            await Task.WhenAll(watchers.Values.Select(watcher => watcher.UntilSeenAsync(last, timeout.Token)));
+        }
+        finally
+        {
+            foreach (var watcher in watchers.Values)
+                watcher.Dispose();
+        }
+
+        _faults.Should().BeEmpty();
+        await AssertStoredAsync(cluster.Members[0]);
+    }
+
+    private async Task HangAsync(HangingCluster cluster, MemberClient[] clients, HangingMember victim, Part part, TimeSpan hang)
+    {
+        var role = (await cluster.UntilSoundAsync()).Leader == victim ? "leader" : "follower";
+        await Task.WhenAll(clients.Select(static client => client.GrantAsync()));
+        using var over = new CancellationTokenSource();
+        var running = Task.WhenAll(clients.Select(client => client.RunAsync(over.Token)));
+
+        // The worst moment: the leases are at their oldest, and the renewals go to a leader that has just begun to hang.
+        await Task.Delay(MemberClient.RenewInterval * 0.9);
+        var begun = BeginAsync(victim, part, cluster.Members.First(member => member != victim));
+        await Task.Delay(hang);
+        if (part != Part.Process)
+            victim.Disk.HeldThreads.Should().BePositive($"the {part} of {victim.Name} must hang");
+        victim.Disk.Release();
+        victim.Server.Process.Signal(ChildProcess.SignalContinue);
+        await begun;
+
+        // The return of the member must not hurt the others either.
+        await cluster.UntilSoundAsync();
+        await over.CancelAsync();
+        await running.WaitAsync(Patience);
+        Judge($"the {part} of {victim.Name} ({role}) hangs", clients.Where(client => client.Member != victim));
+        foreach (var (key, revision) in clients.SelectMany(static client => client.Acknowledged))
+            _acknowledged[key] = revision;
+    }
+
+    private Task BeginAsync(HangingMember victim, Part part, HangingMember sound)
+    {
+        switch (part)
+        {
+            case Part.Log:
+                victim.Disk.HangLog();
+                return Task.CompletedTask;
+            case Part.Store:
+                victim.Disk.HangStore();
+                // To apply this, every member must read a value from its files. Whether the call succeeds does not matter.
+                var cold = ByteString.CopyFromUtf8(ColdKeys.Name(++_coldKey));
+                var txn = new TxnRequest
+                {
+                    Compare = { new Compare { Key = cold, Target = Compare.Types.CompareTarget.Value, Value = ByteString.CopyFromUtf8("other") } },
+                    Failure = { new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("compared") } } },
+                };
+                return Task.WhenAny(sound.Channel.UnaryAsync("/etcdserverpb.KV/Txn", txn, TxnResponse.Parser));
+            default:
+                victim.Server.Process.Signal(ChildProcess.SignalStop);
+                return Task.CompletedTask;
+        }
+    }
+
+    private void Judge(string round, IEnumerable<MemberClient> clients)
+    {
+        foreach (var client in clients)
+        {
+            var waits = client.Longest.OrderBy(static wait => wait.Key, StringComparer.Ordinal).Select(static wait => $"{wait.Key} {wait.Value.TotalMilliseconds:f0} ms");
+            var line = $"{round}: at {client.Member.Name}, {string.Join(", ", waits)}; refused: {string.Join(", ", client.Refusals)}";
+            output.WriteLine(line);
+            if (client.Longest.Values.Max() > WaitMax)
+                _faults.Add(line);
+            if (client.HasLostLease)
+                _faults.Add($"{round}: the client of {client.Member.Name} lost its lease");
+        }
+    }
+
+    private async Task AssertStoredAsync(HangingMember member)
+    {
+        var request = new RangeRequest { Key = ByteString.CopyFromUtf8("writer/"), RangeEnd = ByteString.CopyFromUtf8("writer0"), KeysOnly = true };
+        var stored = (await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser)).Kvs
+            .ToDictionary(static pair => pair.Key.ToStringUtf8(), static pair => pair.ModRevision, StringComparer.Ordinal);
+        // A put that was refused with an unknown outcome may have been applied after its repetition.
+        _acknowledged.Where(put => stored.GetValueOrDefault(put.Key) < put.Value).Should().BeEmpty();
+    }
+}

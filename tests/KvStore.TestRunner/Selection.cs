@@ -1,0 +1,23 @@
+namespace KvStore.TestRunner;
+
+/// <summary>
+/// Which tests of a project run, and how long they may take. A class names its tier with <c>[Trait("Tier", "e2e")]</c> or <c>"soak"</c>.
+/// All other classes are in the tier <c>test</c>, so no test is in none.
+/// </summary>
+/// <param name="Filter">The words for xunit.</param>
+/// <param name="TestLimit">A test that takes longer hangs, on a busy machine too, and ends its project.</param>
+/// <param name="RunLimit">For all projects together.</param>
+/// <param name="ShowsOutput">What a test writes, such as its seed and its figures, is printed when it ends.</param>
+internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan RunLimit, bool ShowsOutput)
+{
+    /// <summary>The longest tier takes a third of the run's limit on two cores.</summary>
+    public static Selection All { get; } = new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(30), ShowsOutput: false);
+
+    public static Selection Test { get; } = All with { Filter = ["-trait-", "Tier=e2e", "-trait-", "Tier=soak"] };
+
+    public static Selection EndToEnd { get; } = All with { Filter = ["-trait", "Tier=e2e"] };
+
+    /// <summary>A run of eng/soak.sh: classes of any tier, which a variable makes long.</summary>
+    public static Selection Soak(IEnumerable<string> classes) =>
+        new([.. classes.SelectMany(static name => new[] { "-class", "*." + name })], TimeSpan.FromHours(2), TimeSpan.FromHours(4), ShowsOutput: true);
+}
