@@ -36,7 +36,7 @@ public sealed class ListWorkload(string name, RangeRequest request, CallOptions 
 /// <summary>Reads a range with RangeStream, without decoding the answers.</summary>
 public sealed class RangeStreamWorkload(RangeRequest request, CallOptions options) : IWorkload
 {
-    private const string Path = "/etcdserverpb.KV/RangeStream";
+    internal const string Path = "/etcdserverpb.KV/RangeStream";
 
     private readonly byte[] _encoded = request.ToByteArray();
 

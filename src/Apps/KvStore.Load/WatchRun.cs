@@ -8,7 +8,7 @@ namespace KvStore.Load;
 /// <summary>Runs watchers of a prefix while clients write keys with it. Use an instance for one run.</summary>
 public sealed class WatchRun
 {
-    private const string Path = "/etcdserverpb.Watch/Watch";
+    internal const string Path = "/etcdserverpb.Watch/Watch";
 
     /// <summary>How often to check whether all events have arrived.</summary>
     private static readonly TimeSpan DrainPoll = TimeSpan.FromMilliseconds(10);

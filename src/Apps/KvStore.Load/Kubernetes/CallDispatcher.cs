@@ -1,0 +1,162 @@
+using System.Diagnostics;
+using KvStore.Grpc;
+
+namespace KvStore.Load;
+
+/// <summary>
+/// Begins each call of a schedule when it is due, whether or not earlier calls have ended. A call waits only for an earlier write of its key, an earlier
+/// list of its resource, or a place among its server's running calls. Its time includes that wait. Use an instance for one run.
+/// </summary>
+internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, KubernetesTally tally) : IDisposable
+{
+    /// <summary>An API server's default limits: 400 reading and 200 writing requests.</summary>
+    private const int RunningCallsMax = 600;
+
+    /// <summary>A call that has waited this long fails without being sent. This bounds the memory and the length of a run that overloads its cluster.</summary>
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(10);
+
+    /// <summary>Waking up for each call would cost more than the call. Calls that become due meanwhile begin together.</summary>
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
+
+    private readonly SemaphoreSlim[] _places = [.. servers.Select(static _ => new SemaphoreSlim(RunningCallsMax))];
+    private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(KubernetesResource Resource, long Line), Task> _lastInLine = [];
+
+    // The schedule counts as one call until it has ended.
+    private int _unfinished = 1;
+    private Exception? _bug;
+
+    /// <summary>Returns when all calls have ended, also after a cancellation.</summary>
+    /// <param name="calls">The schedule.</param>
+    /// <param name="warmUp">Calls that are due earlier are not measured.</param>
+    /// <param name="onMeasuring">Called before the first measured call.</param>
+    /// <param name="cancellationToken">Ends the schedule, and all calls but the writes that were sent.</param>
+    public async Task RunAsync(IEnumerable<DueCall> calls, TimeSpan warmUp, Action onMeasuring, CancellationToken cancellationToken)
+    {
+        // A thread of its own sleeps more exactly than a timer, and does not wait behind the answers in the pool's queue.
+        var schedule = Task.Factory.StartNew(
+            () => Follow(calls, warmUp, onMeasuring, cancellationToken), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await schedule.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Finish();
+        await _ended.Task.ConfigureAwait(false);
+        await schedule.ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    public void Dispose()
+    {
+        foreach (var places in _places)
+            places.Dispose();
+    }
+
+    private void Follow(IEnumerable<DueCall> calls, TimeSpan warmUp, Action onMeasuring, CancellationToken cancellationToken)
+    {
+        var start = Stopwatch.GetTimestamp();
+        long TimestampOf(TimeSpan at) => start + (long)(at.TotalSeconds * Stopwatch.Frequency);
+        tally.MeasureFrom(TimestampOf(warmUp));
+        var isMeasuring = false;
+        foreach (var call in calls)
+        {
+            while (call.At - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } wait && !cancellationToken.IsCancellationRequested)
+                cancellationToken.WaitHandle.WaitOne(wait > PauseMin ? wait : PauseMin);
+            if (cancellationToken.IsCancellationRequested)
+                return;
+            if (!isMeasuring && call.At >= warmUp)
+            {
+                isMeasuring = true;
+                onMeasuring();
+            }
+
+            tally.Record(Timed.OwnDelay, TimestampOf(call.At));
+            Interlocked.Increment(ref _unfinished);
+            _ = CallAsync(call, TimestampOf(call.At), cancellationToken);
+        }
+    }
+
+    private async Task CallAsync(DueCall call, long due, CancellationToken cancellationToken)
+    {
+        var line = LineOf(call);
+        var done = line is null ? null : new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        try
+        {
+            if (line is { } key)
+                await Join(key, done!.Task).ConfigureAwait(false);
+            await SendAsync(call, due, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        {
+            // The run has no result.
+        }
+        catch (GrpcException failed)
+        {
+            tally.Failed(call.Kind.ToString().ToLowerInvariant(), failed);
+        }
+        catch (Exception bug)
+        {
+            _bug ??= bug;
+        }
+        finally
+        {
+            if (line is { } key)
+                Leave(key, done!);
+            Finish();
+        }
+    }
+
+    private async Task SendAsync(DueCall call, long due, CancellationToken cancellationToken)
+    {
+        var places = _places[call.Server];
+        var left = WaitMax - Stopwatch.GetElapsedTime(due);
+        if (left <= TimeSpan.Zero || !await places.WaitAsync(left, cancellationToken).ConfigureAwait(false))
+            throw new GrpcException(StatusCode.DeadlineExceeded, "not sent, because earlier calls had not ended");
+        try
+        {
+            await servers[call.Server].CallAsync(call, due, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            places.Release();
+        }
+    }
+
+    /// <summary>Calls of one line run one after the other. Lists have negative lines, which no object has.</summary>
+    private static (KubernetesResource, long)? LineOf(DueCall call) => call.Kind switch
+    {
+        DueKind.Put or DueKind.Delete => (call.Resource, call.Number),
+        DueKind.List => (call.Resource, -1 - call.Server),
+        _ => null,
+    };
+
+    /// <summary>Returns the call before this one.</summary>
+    private Task Join((KubernetesResource, long) line, Task done)
+    {
+        lock (_lock)
+        {
+            var before = _lastInLine.GetValueOrDefault(line, Task.CompletedTask);
+            _lastInLine[line] = done;
+            return before;
+        }
+    }
+
+    private void Leave((KubernetesResource, long) line, TaskCompletionSource done)
+    {
+        lock (_lock)
+        {
+            if (_lastInLine[line] == done.Task)
+                _lastInLine.Remove(line);
+        }
+
+        done.SetResult();
+    }
+
+    private void Finish()
+    {
+        if (Interlocked.Decrement(ref _unfinished) > 0)
+            return;
+        if (_bug is null)
+            _ended.SetResult();
+        else
+            _ended.SetException(_bug);
+    }
+}

@@ -1,0 +1,129 @@
+using static System.FormattableString;
+
+namespace KvStore.Load;
+
+/// <summary>
+/// Checks that the watch of each API server gets every change of one resource once and in order, and measures how late it comes. An event may come before
+/// the answer to its write, so a change is entered before it is sent. It leaves when the writer and all watches have reported it. Thread-safe.
+/// </summary>
+internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally tally)
+{
+    private const int Watches = KubernetesModel.ApiServers;
+
+    // A change has a bit for each watch that has reported it, and one for its writer.
+    private const int Writer = 1 << Watches;
+    private const int Everyone = (Writer << 1) - 1;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ChangeId, OpenChange> _open = [];
+    private readonly long[] _reached = new long[Watches];
+    private readonly List<(int Watch, long After, long Before)> _compacted = [];
+
+    /// <summary>The revision up to which a watch claims to have sent everything.</summary>
+    public long Reached(int watch) => Volatile.Read(ref _reached[watch]);
+
+    /// <param name="change">The write.</param>
+    /// <param name="due">When it was due. The time of its events counts from then.</param>
+    public void OnSending(ChangeId change, long due)
+    {
+        lock (_lock)
+            _open[change] = new OpenChange(due, Place: default, Reporters: 0);
+    }
+
+    public void OnAcknowledged(ChangeId change, ChangePlace place)
+    {
+        lock (_lock)
+            Report(change, _open[change], Writer, place);
+    }
+
+    public void OnEvent(int watch, ChangeId change, ChangePlace place)
+    {
+        lock (_lock)
+        {
+            var isLate = place.Revision <= _reached[watch];
+            if (!_open.TryGetValue(change, out var open))
+            {
+                var isRepeat = isLate && change.Stamp != ObjectValues.Damaged;
+                Found(isRepeat ? FaultKind.DoubledEvent : FaultKind.WrongEvent, change, place, isRepeat ? "came again" : "matches no write");
+            }
+            else if ((open.Reporters & (1 << watch)) != 0)
+            {
+                Found(FaultKind.DoubledEvent, change, place, "came again");
+            }
+            else
+            {
+                if (isLate)
+                    Found(FaultKind.ReorderedEvent, change, place, Invariant($"came after revision {_reached[watch]}"));
+                tally.Record(Timed.Event, open.Due);
+                Report(change, open, 1 << watch, place);
+            }
+
+            Advance(watch, place.Revision);
+        }
+    }
+
+    public void OnProgress(int watch, long revision)
+    {
+        lock (_lock)
+            Advance(watch, revision);
+    }
+
+    /// <summary>The server has said that the watch cannot get the events before this revision. That is a failed call, but nothing is lost unnoticed.</summary>
+    public void OnCompacted(int watch, long revision)
+    {
+        lock (_lock)
+        {
+            _compacted.Add((watch, _reached[watch], revision));
+            Advance(watch, revision - 1);
+        }
+    }
+
+    /// <summary>Call it once, at the end. An event is missing if its watch has passed its revision without it.</summary>
+    public void FindMissing()
+    {
+        lock (_lock)
+        {
+            // Nobody has reported a write that failed and took no effect.
+            foreach (var (change, open) in _open.Where(static each => each.Value.Reporters != 0))
+            {
+                for (var watch = 0; watch < Watches; watch++)
+                {
+                    if ((open.Reporters & (1 << watch)) == 0 && HasPassed(watch, open.Place.Revision))
+                        Found(FaultKind.MissingEvent, change, open.Place, Invariant($"never came to API server {watch + 1}"));
+                }
+            }
+        }
+    }
+
+    private bool HasPassed(int watch, long revision) =>
+        revision <= _reached[watch] && !_compacted.Exists(gap => gap.Watch == watch && revision > gap.After && revision < gap.Before);
+
+    private void Report(ChangeId change, OpenChange open, int reporter, ChangePlace place)
+    {
+        if (open.Reporters == 0)
+            open = open with { Place = place };
+        else if (place != open.Place)
+            Found(FaultKind.WrongEvent, change, place, Invariant($"follows revision {place.Previous}, but was also reported at {open.Place.Revision} after {open.Place.Previous}"));
+        if ((open.Reporters | reporter) == Everyone)
+            _open.Remove(change);
+        else
+            _open[change] = open with { Reporters = open.Reporters | reporter };
+    }
+
+    private void Advance(int watch, long revision) => Volatile.Write(ref _reached[watch], Math.Max(_reached[watch], revision));
+
+    private void Found(FaultKind fault, ChangeId change, ChangePlace place, string what) =>
+        tally.Found(fault, Invariant($"the event of {nameOf(change.Number)} at revision {place.Revision} {what}"));
+
+    private readonly record struct OpenChange(long Due, ChangePlace Place, int Reporters);
+}
+
+/// <summary>Identifies a write by what its event contains: the object, and the stamp of the value.</summary>
+internal readonly record struct ChangeId(long Number, long Stamp)
+{
+    /// <summary>An object is deleted only once.</summary>
+    public static ChangeId OfDelete(long number) => new(number, Stamp: -1);
+}
+
+/// <summary>The revision of a change, and the mod revision of the key before it. Previous is 0 for a new key.</summary>
+internal readonly record struct ChangePlace(long Revision, long Previous);

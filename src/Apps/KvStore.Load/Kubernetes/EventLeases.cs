@@ -1,0 +1,66 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Load;
+
+/// <summary>The leases that one API server grants for Kubernetes' events. Nothing renews them. Thread-safe.</summary>
+internal sealed class EventLeases(ServerLink link)
+{
+    /// <summary>An API server shares a lease among this many keys, for <see cref="SharedSeconds"/> at most.</summary>
+    public const int SharedKeys = 1000;
+
+    public const int SharedSeconds = 60;
+
+    /// <summary>The cluster's clocks may run a little faster than this machine's.</summary>
+    private const int ClockMarginSeconds = 2;
+
+    private readonly Lock _lock = new();
+    private readonly ConcurrentQueue<long> _granted = new();
+    private Task<EventLease>? _current;
+    private long _currentSince;
+    private int _currentKeys;
+
+    /// <summary>The lease for one new event.</summary>
+    public Task<EventLease> TakeAsync()
+    {
+        lock (_lock)
+        {
+            if (_current is null or { IsFaulted: true } || _currentKeys == SharedKeys || Stopwatch.GetElapsedTime(_currentSince).TotalSeconds >= SharedSeconds)
+                (_current, _currentSince, _currentKeys) = (Task.Run(() => GrantAsync(KubernetesModel.EventSeconds + SharedSeconds)), Stopwatch.GetTimestamp(), 0);
+            _currentKeys++;
+            return _current;
+        }
+    }
+
+    public async Task<EventLease> GrantAsync(long seconds)
+    {
+        // The ID is chosen here, so that the clean-up also finds a lease whose answer was lost.
+        var lease = new EventLease(Random.Shared.NextInt64(1, long.MaxValue), Stopwatch.GetTimestamp() + ((seconds - ClockMarginSeconds) * Stopwatch.Frequency));
+        _granted.Enqueue(lease.Id);
+        var request = new LeaseGrantRequest { ID = lease.Id, TTL = seconds };
+        await link.CallAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, CancellationToken.None).ConfigureAwait(false);
+        return lease;
+    }
+
+    /// <summary>One caller at a time. After a failure, the next call continues.</summary>
+    public async Task RevokeAllAsync()
+    {
+        for (; _granted.TryPeek(out var id); _granted.TryDequeue(out _))
+        {
+            try
+            {
+                await link.CallAsync("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = id }, LeaseRevokeResponse.Parser, CancellationToken.None)
+                    .ConfigureAwait(false);
+            }
+            catch (GrpcException refused) when (refused.Code == StatusCode.NotFound)
+            {
+                // It has expired.
+            }
+        }
+    }
+}
+
+/// <summary>A lease, and its earliest end as a timestamp. The default means no lease.</summary>
+internal readonly record struct EventLease(long Id, long Expires);

@@ -1,0 +1,107 @@
+using static System.FormattableString;
+
+namespace KvStore.Load;
+
+/// <summary>The result of a <see cref="KubernetesRun"/>. Every time counts from the moment when the call was due.</summary>
+public sealed record KubernetesResult
+{
+    /// <summary>The limit for 99 % of the writes, and for 99 % of the events.</summary>
+    private const double WriteMillisMax = 100;
+
+    /// <summary>An API server waits this long for its cache to become fresh, and then refuses the client's read.</summary>
+    private const double ProgressMillisMax = 3000;
+
+    public required int Nodes { get; init; }
+
+    public bool Passed => Reasons.Count == 0;
+
+    /// <summary>Why the size does not pass.</summary>
+    public IReadOnlyList<string> Reasons => [.. FaultReasons(), .. Failures.Select(static each => Invariant($"{each.Value:n0} failed: {each.Key}")), .. TimeReasons()];
+
+    /// <summary>The measured time.</summary>
+    public required double Seconds { get; init; }
+
+    public required double PeriodSeconds { get; init; }
+
+    public required long StoredKeys { get; init; }
+
+    /// <summary>The size of the values, without history.</summary>
+    public required long StoredBytes { get; init; }
+
+    /// <summary>False if the cluster does not know RangeStream, so that the lists came in pages.</summary>
+    public required bool UsedRangeStream { get; init; }
+
+    public required LatencySummary Writes { get; init; }
+
+    /// <summary>The events of watches, from the moment when their write was due.</summary>
+    public required LatencySummary Events { get; init; }
+
+    /// <summary>Asking for the revision, and waiting until a watch has reached it.</summary>
+    public required LatencySummary Progress { get; init; }
+
+    public required LatencySummary Reads { get; init; }
+
+    public required LatencySummary Counts { get; init; }
+
+    public required LatencySummary Lists { get; init; }
+
+    public required LatencySummary Compactions { get; init; }
+
+    /// <summary>How late the load itself began its calls. It is part of all other times. If it is long, the load's machine is too busy.</summary>
+    public required LatencySummary OwnDelay { get; init; }
+
+    /// <summary>The number of failed calls, by call and error.</summary>
+    public required IReadOnlyDictionary<string, long> Failures { get; init; }
+
+    public required KubernetesFaults Faults { get; init; }
+
+    private IEnumerable<string> FaultReasons()
+    {
+        (string Name, long Count)[] faults =
+        [
+            ("acknowledged writes that are missing", Faults.MissingWrites), ("values that were not written", Faults.WrongValues), ("missing events", Faults.MissingEvents),
+            ("doubled events", Faults.DoubledEvents), ("events out of order", Faults.ReorderedEvents), ("events that do not match their write", Faults.WrongEvents),
+        ];
+        return faults.Where(static fault => fault.Count > 0).Select(static fault => Invariant($"{fault.Name}: {fault.Count:n0}"));
+    }
+
+    private IEnumerable<string> TimeReasons()
+    {
+        foreach (var (name, times) in new[] { ("writes", Writes), ("events", Events) })
+        {
+            if (times.Micros(99) / 1000 is >= WriteMillisMax and var millis)
+                yield return Invariant($"99 % of the {name} took up to {millis:n0} ms; the limit is {WriteMillisMax:n0} ms");
+        }
+
+        if (Progress.Micros(100) / 1000 is > ProgressMillisMax and var slowest)
+            yield return Invariant($"progress took up to {slowest:n0} ms; the limit is {ProgressMillisMax:n0} ms");
+        foreach (var (name, times) in new[] { ("write", Writes), ("event", Events), ("progress", Progress), ("list", Lists), ("compaction", Compactions) })
+        {
+            if (times.Count == 0)
+                yield return $"no {name} was measured";
+        }
+    }
+}
+
+/// <summary>The answers that no correct store gives, however slow it is.</summary>
+public sealed record KubernetesFaults
+{
+    /// <summary>A key was older than its last acknowledged write.</summary>
+    public long MissingWrites { get; init; }
+
+    /// <summary>A key had a value or a revision that the run did not write.</summary>
+    public long WrongValues { get; init; }
+
+    public long MissingEvents { get; init; }
+
+    public long DoubledEvents { get; init; }
+
+    /// <summary>An event came after a later event, or after a progress notification that covered it.</summary>
+    public long ReorderedEvents { get; init; }
+
+    /// <summary>An event differed from its write in the value, the revision or the previous revision.</summary>
+    public long WrongEvents { get; init; }
+
+    /// <summary>The first faults, with their keys and revisions.</summary>
+    public IReadOnlyList<string> Examples { get; init; } = [];
+}

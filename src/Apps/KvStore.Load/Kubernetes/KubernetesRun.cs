@@ -1,0 +1,151 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Load;
+
+/// <summary>
+/// Plays the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows the schedule, waits for the last events,
+/// and reads all keys once more. Use an instance for one run.
+/// </summary>
+public sealed class KubernetesRun
+{
+    private readonly KubernetesPlan _plan;
+    private readonly KubernetesTally _tally = new();
+    private readonly KubernetesResources _resources;
+    private readonly PlayedServer[] _servers;
+    private readonly StoredObjects _objects;
+    private volatile KubernetesStage _stage;
+    private long _loadBegan;
+
+    public KubernetesRun(KubernetesPlan plan)
+    {
+        _plan = plan;
+        _resources = new KubernetesResources(plan.Model, plan.Prefix, plan.WarmUp + plan.Duration, _tally);
+        _servers = [.. Enumerable.Range(0, KubernetesModel.ApiServers).Select(number => new PlayedServer(number, plan, _resources, _tally))];
+        _objects = new StoredObjects(plan, _resources, _servers, _tally);
+    }
+
+    /// <summary>How far the run is: in keys while it fills and checks, and in seconds under load. May be read at any time.</summary>
+    public (KubernetesStage Stage, long Done, long Total) Progress => _stage switch
+    {
+        KubernetesStage.Filling => (KubernetesStage.Filling, _objects.Written, _plan.Model.StoredKeys),
+        KubernetesStage.Loading => (KubernetesStage.Loading, (long)Stopwatch.GetElapsedTime(_loadBegan).TotalSeconds, (long)(_plan.WarmUp + _plan.Duration).TotalSeconds),
+        var later => (later, _objects.Checked, _plan.Model.StoredKeys),
+    };
+
+    /// <summary>The number of failed calls and faults so far.</summary>
+    public long Troubles => _tally.Troubles;
+
+    private IEnumerable<ResourceWatch> Watches => _servers.SelectMany(static server => server.Watches);
+
+    /// <summary>Whether keys with the run's prefix exist. The run would overwrite and delete them.</summary>
+    public Task<bool> PrefixHasKeysAsync(CancellationToken cancellationToken) =>
+        HasKeysAsync(ByteString.CopyFromUtf8(_plan.Prefix), KeySpace.EndOf(_plan.Prefix), cancellationToken);
+
+    /// <summary>Whether any key exists. The run would compact its history.</summary>
+    public Task<bool> ClusterHasKeysAsync(CancellationToken cancellationToken) => HasKeysAsync(ByteString.CopyFrom(0), ByteString.CopyFrom(0), cancellationToken);
+
+    /// <summary>A cancelled run has no result. In any case, it leaves its keys for <see cref="CleanUpAsync"/>.</summary>
+    /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
+    public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
+    {
+        await _objects.FillAsync(cancellationToken).ConfigureAwait(false);
+        var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
+        using var watching = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var watches = Task.WhenAll(Watches.Select(watch => watch.RunAsync(filled, watching.Token)));
+        try
+        {
+            await UntilWatchingAsync(cancellationToken).ConfigureAwait(false);
+            await LoadAsync(cancellationToken).ConfigureAwait(false);
+            _stage = KubernetesStage.Checking;
+            await UntilLastEventsAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            await watching.CancelAsync().ConfigureAwait(false);
+            await watches.ConfigureAwait(false);
+        }
+
+        foreach (var resource in _resources.Watched)
+            resource.Changes?.FindMissing();
+        await _objects.CheckAsync(cancellationToken).ConfigureAwait(false);
+        return Result();
+    }
+
+    /// <summary>Deletes the run's leases and all keys with its prefix.</summary>
+    /// <param name="compacts">True: also compacts the whole store, so that their space is free again.</param>
+    public Task CleanUpAsync(bool compacts)
+    {
+        _stage = KubernetesStage.CleaningUp;
+        return _objects.DeleteAsync(compacts);
+    }
+
+    private async Task<bool> HasKeysAsync(ByteString key, ByteString end, CancellationToken cancellationToken) =>
+        (await _servers[0].Link.RangeAsync(new RangeRequest { Key = key, RangeEnd = end, CountOnly = true }, cancellationToken).ConfigureAwait(false)).Count > 0;
+
+    private async Task UntilWatchingAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Task.WhenAll(Watches.Select(static watch => watch.Created)).WaitAsync(ServerLink.CallLimit, cancellationToken).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw new GrpcException(StatusCode.Unavailable, "the cluster did not confirm a watch");
+        }
+    }
+
+    private async Task LoadAsync(CancellationToken cancellationToken)
+    {
+        _loadBegan = Stopwatch.GetTimestamp();
+        _stage = KubernetesStage.Loading;
+        using var dispatcher = new CallDispatcher(_servers, _tally);
+        var calls = new KubernetesSchedule(_plan, _resources).Calls();
+        await dispatcher.RunAsync(calls, _plan.WarmUp, () => _plan.OnMeasuring?.Invoke(true), cancellationToken).ConfigureAwait(false);
+        _plan.OnMeasuring?.Invoke(false);
+    }
+
+    private Task UntilLastEventsAsync(CancellationToken cancellationToken) => Task.WhenAll(_servers.Select(async server =>
+    {
+        try
+        {
+            var revision = await server.Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
+            await Task.WhenAll(server.Watches.Select(watch => watch.ReachAsync(revision, cancellationToken))).ConfigureAwait(false);
+        }
+        catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
+        {
+            _tally.Failed("wait for the last events", failed);
+        }
+    }));
+
+    private KubernetesResult Result() => new()
+    {
+        Nodes = _plan.Model.Nodes,
+        Seconds = _plan.Duration.TotalSeconds,
+        PeriodSeconds = _plan.Period.TotalSeconds,
+        StoredKeys = _plan.Model.StoredKeys,
+        StoredBytes = _plan.Model.StoredBytes,
+        UsedRangeStream = !_servers.Any(static server => server.Lister.UsesPages),
+        Writes = _tally.Summarize(Timed.Write),
+        Events = _tally.Summarize(Timed.Event),
+        Progress = _tally.Summarize(Timed.Progress),
+        Reads = _tally.Summarize(Timed.Read),
+        Counts = _tally.Summarize(Timed.Count),
+        Lists = _tally.Summarize(Timed.List),
+        Compactions = _tally.Summarize(Timed.Compaction),
+        OwnDelay = _tally.Summarize(Timed.OwnDelay),
+        Failures = _tally.Failures,
+        Faults = _tally.Faults,
+    };
+}
+
+/// <summary>What a <see cref="KubernetesRun"/> is doing.</summary>
+public enum KubernetesStage
+{
+    Filling,
+    Loading,
+    Checking,
+    CleaningUp,
+}

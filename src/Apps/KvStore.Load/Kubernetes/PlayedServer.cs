@@ -1,0 +1,70 @@
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Load;
+
+/// <summary>One API server: makes the calls of the schedule, and measures those that succeed. Thread-safe.</summary>
+internal sealed class PlayedServer
+{
+    private readonly KubernetesTally _tally;
+    private readonly ObjectWriter _writer;
+    private readonly Dictionary<KubernetesResource, ResourceWatch> _watches;
+    private long _revisionToCompact;
+
+    public PlayedServer(int number, KubernetesPlan plan, KubernetesResources resources, KubernetesTally tally)
+    {
+        _tally = tally;
+        Link = new ServerLink(number, plan);
+        Leases = new EventLeases(Link);
+        Lister = new ResourceLister(Link, plan);
+        _writer = new ObjectWriter(Link, Leases, tally);
+        _watches = resources.Watched.ToDictionary(static resource => resource, resource => new ResourceWatch(number, resource, Link, plan, tally));
+    }
+
+    public ServerLink Link { get; }
+
+    public EventLeases Leases { get; }
+
+    public ResourceLister Lister { get; }
+
+    public IEnumerable<ResourceWatch> Watches => _watches.Values;
+
+    public async Task CallAsync(DueCall call, long due, CancellationToken cancellationToken)
+    {
+        var resource = call.Resource;
+        var (timed, work) = call.Kind switch
+        {
+            DueKind.Put or DueKind.Delete => (Timed.Write, _writer.WriteAsync(call, due)),
+            DueKind.Read => (Timed.Read, ReadAsync(resource, call.Number, cancellationToken)),
+            DueKind.Progress => (Timed.Progress, ProgressAsync(resource, cancellationToken)),
+            DueKind.Count => (Timed.Count, Link.RangeAsync(new RangeRequest { Key = resource.Prefix, RangeEnd = resource.End, CountOnly = true }, cancellationToken)),
+            DueKind.List => (Timed.List, Lister.ListAsync(resource, static _ => { }, cancellationToken)),
+            _ => ((Timed?)null, CompactAsync(resource, due, cancellationToken)),
+        };
+        await work.ConfigureAwait(false);
+        if (timed is { } row)
+            _tally.Record(row, due);
+    }
+
+    private async Task ReadAsync(KubernetesResource resource, long number, CancellationToken cancellationToken)
+    {
+        var before = resource.Keys[number];
+        var answer = await Link.RangeAsync(new RangeRequest { Key = resource.KeyOf(number) }, cancellationToken).ConfigureAwait(false);
+        resource.Keys.CheckRead(number, before, answer.Kvs is [var pair] ? resource.VersionOf(pair.ModRevision, pair.Value.Span) : default);
+    }
+
+    private async Task ProgressAsync(KubernetesResource resource, CancellationToken cancellationToken)
+    {
+        var revision = await Link.RevisionAsync(resource, cancellationToken).ConfigureAwait(false);
+        await _watches[resource].ReachAsync(revision, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Compacts to the revision that the previous call noted. The first call has none, and is not measured.</summary>
+    private async Task CompactAsync(KubernetesResource resource, long due, CancellationToken cancellationToken)
+    {
+        var now = await Link.RevisionAsync(resource, cancellationToken).ConfigureAwait(false);
+        if (Interlocked.Exchange(ref _revisionToCompact, now) is not (> 0 and var earlier))
+            return;
+        await Link.CompactAsync(earlier, cancellationToken).ConfigureAwait(false);
+        _tally.Record(Timed.Compaction, due);
+    }
+}

@@ -1,0 +1,66 @@
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Load;
+
+/// <summary>The way of one API server to the cluster. It stays with one member, and moves to the next when a call finds that member unavailable. Thread-safe.</summary>
+internal sealed class ServerLink(int number, KubernetesPlan plan)
+{
+    /// <summary>Far longer than any call of a run that passes, and than the 7 s after which a member gives up a write.</summary>
+    public static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(30);
+
+    private readonly CallOptions _limited = plan.Options with { Timeout = CallLimit, Repeat = RepeatRule.Never };
+    private int _member = number % plan.Channels.Count;
+
+    /// <summary>The index of the connections in use.</summary>
+    public int Member => Volatile.Read(ref _member);
+
+    public int Members => plan.Channels.Count;
+
+    public Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken) =>
+        CallAsync(RangeWorkload.Path, request, RangeResponse.Parser, cancellationToken);
+
+    /// <summary>The store's revision, by a linearizable read of a key that does not exist.</summary>
+    public async Task<long> RevisionAsync(KubernetesResource resource, CancellationToken cancellationToken) =>
+        (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken).ConfigureAwait(false)).Header.Revision;
+
+    /// <summary>It cannot be cancelled, because a write that was given up could take effect after the clean-up.</summary>
+    public Task<TxnResponse> TxnAsync(TxnRequest request) => CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
+
+    public async Task CompactAsync(long revision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await CallAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = revision }, CompactionResponse.Parser, cancellationToken).ConfigureAwait(false);
+        }
+        catch (GrpcException refused) when (refused.Status.Message.EndsWith("required revision has been compacted", StringComparison.Ordinal))
+        {
+            // The cluster compacts by itself, too, or nothing was written since the last compaction.
+        }
+    }
+
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+        where TRequest : IMessage<TRequest>
+        where TResponse : IMessage<TResponse>
+    {
+        var member = Member;
+        try
+        {
+            return await plan.Channels[member].UnaryAsync(path, request, parser, _limited, cancellationToken).ConfigureAwait(false);
+        }
+        catch (GrpcException failed)
+        {
+            OnFailed(member, failed);
+            throw;
+        }
+    }
+
+    /// <summary>Many calls fail together, and only the first of them moves the link.</summary>
+    public void OnFailed(int member, GrpcException failure)
+    {
+        if (failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+            Interlocked.CompareExchange(ref _member, (member + 1) % Members, member);
+    }
+}

@@ -1,0 +1,158 @@
+using System.Buffers;
+using System.Collections;
+using System.Text;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Load;
+
+/// <summary>The work on all keys of a run, which is not measured: writing them before it, and checking and deleting them after it.</summary>
+internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources resources, IReadOnlyList<PlayedServer> servers, KubernetesTally tally)
+{
+    // A transaction of the fill stays well below etcd's default limits of 128 operations and 1.5 MiB.
+    private const int BatchKeysMax = 100;
+    private const int BatchBytesMax = 256 * 1024;
+
+    /// <summary>Two for each member, so that one is on its way while the other is written.</summary>
+    private const int BatchesAtOnce = 2 * KubernetesModel.ApiServers;
+
+    /// <summary>One delete of all keys would keep the cluster from other work for seconds.</summary>
+    private const int KeysPerDelete = 10_000;
+
+    private long _written;
+    private long _checked;
+
+    public long Written => Interlocked.Read(ref _written);
+
+    public long Checked => Interlocked.Read(ref _checked);
+
+    /// <summary>Returns when no write is on its way, also after a failure or a cancellation.</summary>
+    public Task FillAsync(CancellationToken cancellationToken)
+    {
+        var options = new ParallelOptions { MaxDegreeOfParallelism = BatchesAtOnce, CancellationToken = cancellationToken };
+        return Parallel.ForEachAsync(Portions().Index(), options, (each, stopping) => FillAsync(servers[each.Index % servers.Count], each.Item, stopping));
+    }
+
+    /// <summary>Reads every key and compares it with its last acknowledged write. Call it when no write runs.</summary>
+    public async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        foreach (var (index, resource) in resources.All.Index())
+        {
+            try
+            {
+                await CheckAsync(servers[index % servers.Count], resource, cancellationToken).ConfigureAwait(false);
+            }
+            catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
+            {
+                tally.Failed("last read of all keys", failed);
+            }
+        }
+    }
+
+    /// <summary>Deletes the leases and all keys with the prefix.</summary>
+    /// <param name="compacts">True: also compacts the store, so that their space is free again.</param>
+    public async Task DeleteAsync(bool compacts)
+    {
+        var link = servers[0].Link;
+        foreach (var server in servers)
+            await AtAnyMemberAsync(server.Link, server.Leases.RevokeAllAsync).ConfigureAwait(false);
+        foreach (var resource in resources.Watched)
+        {
+            for (var keys = KeysPerDelete; keys < resource.Stored; keys += KeysPerDelete)
+                await DeleteAsync(link, resource.Prefix, resource.KeyAfter((double)keys / resource.Stored)).ConfigureAwait(false);
+        }
+
+        await DeleteAsync(link, ByteString.CopyFromUtf8(plan.Prefix), KeySpace.EndOf(plan.Prefix)).ConfigureAwait(false);
+        if (compacts)
+            await link.CompactAsync(await link.RevisionAsync(resources.Leases, CancellationToken.None).ConfigureAwait(false), CancellationToken.None).ConfigureAwait(false);
+    }
+
+    /// <summary>The events come last. They look as if they had been written during the last hour, so their leases end one after the other.</summary>
+    private IEnumerable<Portion> Portions()
+    {
+        foreach (var resource in resources.Watched)
+        {
+            for (long first = 0; first < resource.Stored; first += EventLeases.SharedKeys)
+                yield return new Portion(resource, first, Math.Min(first + EventLeases.SharedKeys, resource.Stored), LeaseSeconds: 0);
+        }
+
+        var events = resources.Events;
+        var shared = Math.Clamp(events.Stored * EventLeases.SharedSeconds / KubernetesModel.EventSeconds, 1, EventLeases.SharedKeys);
+        for (long first = 0; first < events.Stored; first += shared)
+            yield return new Portion(events, first, Math.Min(first + shared, events.Stored), EventLeases.SharedSeconds + (first * KubernetesModel.EventSeconds / events.Stored));
+    }
+
+    private async ValueTask FillAsync(PlayedServer server, Portion portion, CancellationToken cancellationToken)
+    {
+        var resource = portion.Resource;
+        var lease = portion.LeaseSeconds > 0 ? await server.Leases.GrantAsync(portion.LeaseSeconds).ConfigureAwait(false) : default;
+        var batchKeys = Math.Min(BatchKeysMax, BatchBytesMax / resource.ValueBytes);
+        using var values = MemoryPool<byte>.Shared.Rent(BatchBytesMax);
+        var stamps = new long[batchKeys];
+        for (var first = portion.First; first < portion.End; first += batchKeys)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var count = (int)Math.Min(batchKeys, portion.End - first);
+            var request = new TxnRequest();
+            for (var i = 0; i < count; i++)
+            {
+                stamps[i] = resource.NextStamp();
+                request.Success.Add(ObjectWriter.PutOf(resource.KeyOf(first + i), values.Memory.Slice(i * resource.ValueBytes, resource.ValueBytes), stamps[i], lease));
+            }
+
+            var answer = await server.Link.TxnAsync(request).ConfigureAwait(false);
+            for (var i = 0; i < count; i++)
+                resource.Keys.OnPut(first + i, new ObjectVersion(answer.Header.Revision, stamps[i]), lease.Expires);
+            Interlocked.Add(ref _written, count);
+        }
+    }
+
+    private async Task CheckAsync(PlayedServer server, KubernetesResource resource, CancellationToken cancellationToken)
+    {
+        var listed = new BitArray((int)resource.Keys.Capacity);
+        void OnPair(EncodedPair pair)
+        {
+            Interlocked.Increment(ref _checked);
+            if (!resource.TryNumberOf(pair.Key, out var number))
+            {
+                tally.Found(FaultKind.WrongValue, $"{Encoding.UTF8.GetString(pair.Key)} exists, but the run did not write this key");
+                return;
+            }
+
+            listed[(int)number] = true;
+            resource.Keys.CheckAndAdopt(number, resource.VersionOf(pair.ModRevision, pair.Value));
+        }
+
+        await server.Lister.ListAsync(resource, OnPair, cancellationToken).ConfigureAwait(false);
+        for (var number = 0; number < listed.Length; number++)
+        {
+            if (!listed[number])
+                resource.Keys.CheckAndAdopt(number, found: default);
+        }
+    }
+
+    private static Task DeleteAsync(ServerLink link, ByteString key, ByteString end) => AtAnyMemberAsync(
+        link, () => link.CallAsync("/etcdserverpb.KV/DeleteRange", new DeleteRangeRequest { Key = key, RangeEnd = end }, DeleteRangeResponse.Parser, CancellationToken.None));
+
+    /// <summary>Repeats the work as long as the link moves to a member that it has not tried.</summary>
+    private static async Task AtAnyMemberAsync(ServerLink link, Func<Task> work)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            var member = link.Member;
+            try
+            {
+                await work().ConfigureAwait(false);
+                return;
+            }
+            catch (GrpcException) when (link.Member != member && attempt < link.Members)
+            {
+                // The next member may answer.
+            }
+        }
+    }
+
+    /// <summary>The objects from First to before End. They share a lease, unless LeaseSeconds is 0.</summary>
+    private readonly record struct Portion(KubernetesResource Resource, long First, long End, long LeaseSeconds);
+}
