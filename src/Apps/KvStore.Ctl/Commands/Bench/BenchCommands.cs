@@ -34,6 +34,7 @@ internal static class BenchCommands
                 (call, _, options, _) => new KeepAliveWorkload((int)BenchFlags.Within(call, "leases", 1, 10_000_000), BenchFlags.Time(call, "ttl"), options)),
             BenchWatchCommands.FanOut,
             BenchWatchCommands.Latency,
+            BenchKubernetesCommand.Definition,
         },
     };
 

@@ -25,13 +25,15 @@ internal sealed class BenchOutput
     {
         if (ReportOf(call) is { Length: > 0 } file)
             CheckWritable(file);
-        return call.Line.GetRequiredValue<string>("--write-out") switch
-        {
-            "simple" => new BenchOutput(call, isJson: false),
-            "json" => new BenchOutput(call, isJson: true),
-            var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
-        };
+        return new BenchOutput(call, IsJson(call));
     }
+
+    public static bool IsJson(Invocation call) => call.Line.GetRequiredValue<string>("--write-out") switch
+    {
+        "simple" => false,
+        "json" => true,
+        var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
+    };
 
     /// <summary>Waits for a run and shows its progress on a terminal.</summary>
     public async Task<TResult> WhileAsync<TResult>(Tally tally, Task<TResult> run)
@@ -85,6 +87,7 @@ internal sealed class BenchOutput
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]
 [JsonSerializable(typeof(LoadResult))]
 [JsonSerializable(typeof(WatchResult))]
+[JsonSerializable(typeof(KubernetesResult))]
 internal sealed partial class BenchJson : JsonSerializerContext;
 
 /// <summary>A self-contained HTML page with the figures, the calls per second and the latency of each percentile.</summary>

@@ -1,0 +1,159 @@
+using System.Text;
+using System.Text.Json;
+using KvStore.Grpc;
+using KvStore.Load;
+using static System.FormattableString;
+
+namespace KvStore.Ctl;
+
+/// <summary>`kvctl bench kubernetes`: says whether a cluster carries a Kubernetes of some size.</summary>
+internal static class BenchKubernetesCommand
+{
+    /// <summary>Each period has 180 lists. With a shorter one, the run would measure little else.</summary>
+    private static readonly TimeSpan PeriodMin = TimeSpan.FromMilliseconds(500);
+
+    private static readonly TimeSpan PeriodMax = TimeSpan.FromHours(1);
+
+    public static Command Definition { get; } = new CtlCommand("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
+    {
+        Flags = () =>
+        [
+            Flag.Integer("--nodes", "0", "number of Kubernetes nodes (required); 5000 nodes store 2.2 GB and write 4 MB a second"),
+            Flag.Duration("--period", "5m", "time between compactions; a shorter time also makes lists and counts more frequent"),
+            Flag.Duration("--duration", "0s", "how long to measure; more than two periods (0s: two and a half periods)"),
+            Flag.Duration("--warm-up", "5s", "how long to run the load before measuring"),
+            Flag.Text("--key-prefix", "/kvctl-bench-kubernetes/", "prefix of all keys; it must have no keys, and the keys are deleted afterwards"),
+            Flag.Boolean("--allow-other-keys", "run although the cluster has other keys; the compactions delete their history"),
+            Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule"),
+        ],
+        HasTimeout = false,
+        Run = RunAsync,
+    };
+
+    private static async Task RunAsync(Invocation call)
+    {
+        BenchFlags.RefuseArguments(call);
+        var isJson = BenchOutput.IsJson(call);
+        var plan = PlanOf(call);
+        var count = Math.Max(KubernetesModel.ApiServers, call.ClientOptions.Endpoints.Count);
+        using var calling = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
+        using var listing = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
+        var run = new KubernetesRun(plan with { Channels = calling.Channels, ListChannels = listing.Channels, Options = calling.Options });
+        await RefuseKeysAsync(call, run).ConfigureAwait(false);
+        KubernetesResult result;
+        bool isClean;
+        try
+        {
+            result = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressOf(run)).ConfigureAwait(false);
+        }
+        finally
+        {
+            isClean = await TryCleanUpAsync(call, run).ConfigureAwait(false);
+        }
+
+        call.Output.Write(isJson ? JsonSerializer.Serialize(result, BenchJson.Default.KubernetesResult) + "\n" : TextOf(result));
+        if (!result.Passed || !isClean)
+            throw new CtlException(ExitCode.Error, "");
+    }
+
+    /// <summary>The plan without connections, so that wrong flags are reported before any call.</summary>
+    private static KubernetesPlan PlanOf(Invocation call)
+    {
+        if (!call.Line.IsGiven("--nodes"))
+            throw new CtlException(ExitCode.BadArguments, "--nodes is missing; give the number of Kubernetes nodes, such as --nodes 500");
+        var nodes = (int)BenchFlags.Within(call, "nodes", 1, KubernetesModel.NodesMax);
+        var period = call.Line.GetValue<TimeSpan>("--period");
+        if (period < PeriodMin || period > PeriodMax)
+            throw new CtlException(ExitCode.BadArguments, "--period must be from 500ms to 1h");
+        var duration = BenchFlags.Time(call, "duration") is { Ticks: > 0 } given ? given : period * KubernetesPlan.UsualPeriods;
+        if (duration <= 2 * period)
+        {
+            throw new CtlException(
+                ExitCode.BadArguments, Invariant($"--duration must be more than two periods ({2 * period.TotalSeconds}s), to include a full compaction; raise it or lower --period"));
+        }
+
+        if (PrefixOf(call).Length == 0)
+            throw new CtlException(ExitCode.BadArguments, "--key-prefix must not be empty, because all keys with it are deleted");
+        return new KubernetesPlan
+        {
+            Model = KubernetesModel.Of(nodes),
+            Prefix = GoText.ToUnicode(PrefixOf(call)),
+            Period = period,
+            Duration = duration,
+            WarmUp = BenchFlags.Time(call, "warm-up"),
+            Seed = (ulong)call.Line.GetValue<long>("--seed"),
+            Channels = [],
+            ListChannels = [],
+            Options = Grpc.Client.CallOptions.None,
+        };
+    }
+
+    private static async Task RefuseKeysAsync(Invocation call, KubernetesRun run)
+    {
+        if (await run.PrefixHasKeysAsync(call.Stopping).ConfigureAwait(false))
+        {
+            throw new CtlException(
+                ExitCode.InvalidInput, $"prefix {GoText.Quote(PrefixOf(call))} has keys, which the run would delete; choose another --key-prefix, or {DeleteAdvice(call)}");
+        }
+
+        if (!AllowsOtherKeys(call) && await run.ClusterHasKeysAsync(call.Stopping).ConfigureAwait(false))
+            throw new CtlException(ExitCode.InvalidInput, "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys");
+    }
+
+    /// <summary>Among other keys there is no last compaction, because it would leave their watchers no history at all.</summary>
+    private static async Task<bool> TryCleanUpAsync(Invocation call, KubernetesRun run)
+    {
+        try
+        {
+            await call.Progress.WhileAsync(run.CleanUpAsync(compacts: !AllowsOtherKeys(call)), () => ProgressOf(run)).ConfigureAwait(false);
+            return true;
+        }
+        catch (GrpcException failed)
+        {
+            call.Errors.Write($"Error: cannot delete the keys of the run: {ErrorText.Of(failed)}; {DeleteAdvice(call)}\n");
+            return false;
+        }
+    }
+
+    private static string PrefixOf(Invocation call) => call.Line.GetRequiredValue<string>("--key-prefix");
+
+    private static bool AllowsOtherKeys(Invocation call) => call.Line.GetValue<bool>("--allow-other-keys");
+
+    private static string DeleteAdvice(Invocation call) => $"run `kvctl del --prefix {GoText.Quote(PrefixOf(call))}`";
+
+    private static string ProgressOf(KubernetesRun run)
+    {
+        var (stage, done, total) = run.Progress;
+        var bar = ProgressLine.Bar(Math.Min(done, total), total);
+        return stage switch
+        {
+            KubernetesStage.Filling => $"writing keys: {bar}",
+            KubernetesStage.Loading => Invariant($"seconds: {bar}, {run.Troubles:n0} errors"),
+            KubernetesStage.Checking => $"checking keys: {bar}",
+            _ => "deleting the keys",
+        };
+    }
+
+    private static string TextOf(KubernetesResult result)
+    {
+        var text = new StringBuilder(Invariant($"{result.Nodes:n0} nodes: {result.StoredKeys:n0} keys with {Amounts.Bytes(result.StoredBytes)}, "));
+        text.Append(Invariant($"measured for {result.Seconds:0.#} s with a period of {result.PeriodSeconds:0.#} s\n"));
+        text.Append($"  {"",-16}{"count",12}{"median",12}{"99 %",12}{"max",12}\n");
+        (string Name, LatencySummary Times)[] rows =
+        [
+            ("writes", result.Writes), ("events", result.Events), ("progress", result.Progress), ("reads", result.Reads), ("counts", result.Counts),
+            (result.UsedRangeStream ? "lists (stream)" : "lists (pages)", result.Lists), ("compactions", result.Compactions), ("delay in kvctl", result.OwnDelay),
+        ];
+        foreach (var (name, times) in rows)
+        {
+            string At(double percent) => times.Count == 0 ? "-" : BenchText.Time(times.Micros(percent));
+            text.Append(Invariant($"  {name,-16}{times.Count,12:n0}{At(50),12}{At(99),12}{At(100),12}\n"));
+        }
+
+        foreach (var example in result.Faults.Examples)
+            text.Append($"  {GoText.Of(example)}\n");
+        foreach (var reason in result.Reasons)
+            text.Append($"FAIL: {GoText.Of(reason)}\n");
+        return text.Append(result.Passed ? "PASS\n" : "").ToString();
+    }
+}
