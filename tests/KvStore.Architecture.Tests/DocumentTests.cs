@@ -2,37 +2,24 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Checks that the documents are short, and refer only to things that exist.</summary>
+/// <summary>Checks that the documents can be found, and refer only to things that exist.</summary>
 public sealed partial class DocumentTests
 {
-    private const int WordsMax = 1500;
-
-    /// <summary>Pages and folders that are read by looking something up.</summary>
-    private static readonly string[] _references =
-    [
-        "docs/CLIENT.md", "docs/KVCTL.md", "docs/reference/",
-        "docs/internals/ARCHITECTURE.md", "docs/internals/testing/",
-    ];
-
-    /// <summary>Counts as <c>wc -w</c> does. Split a page that grows too long by its readers' tasks.</summary>
-    [Fact]
-    public void Pages_AreShort()
-    {
-        var tooLong = from document in Documents()
-                      let page = Path.GetRelativePath(Checkout.Root, document)
-                      let words = File.ReadAllText(document).Split([' ', '\t', '\n'], StringSplitOptions.RemoveEmptyEntries).Length
-                      where words > WordsMax && !_references.Any(reference => page.StartsWith(reference, StringComparison.Ordinal))
-                      select $"{page}: {words} words";
-        tooLong.Should().BeEmpty();
-    }
-
     [Fact]
     public void EveryPage_IsLinkedFromAnother()
     {
         var linked = from document in Documents()
                      from link in Links(File.ReadAllText(document))
                      select Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link));
-        Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories).Except(linked).Should().BeEmpty();
+        Pages().Except(linked).Should().BeEmpty();
+    }
+
+    [Fact]
+    public void SideBar_ListsThePagesForUsers()
+    {
+        var folder = Path.Combine(Checkout.Root, "docs");
+        var listed = SideBarPattern().Matches(File.ReadAllText(Path.Combine(folder, "toc.yml"))).Select(static entry => entry.Groups[1].Value);
+        listed.Should().BeEquivalentTo(Pages().Select(page => Path.GetRelativePath(folder, page)).Where(static page => !page.StartsWith("internals/", StringComparison.Ordinal)));
     }
 
     [Fact]
@@ -75,6 +62,10 @@ public sealed partial class DocumentTests
     public void Links_SeesRelativeOnesOnly() =>
         Links("[x](a/b.md) [y](https://etcd.io/docs) [z](c.md#part) [w](#here)").Should().Equal("a/b.md", "c.md");
 
+    /// <summary>Without the signposts, which only lead on from a path that a release has printed.</summary>
+    private static IEnumerable<string> Pages() =>
+        Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories).Where(static page => File.ReadLines(page).First() != "# Moved");
+
     private static IEnumerable<string> Documents() =>
         new[] { "docs", "src", "deploy" }.Select(folder => Path.Combine(Checkout.Root, folder)).Where(Directory.Exists)
             .SelectMany(static folder => Directory.EnumerateFiles(folder, "*.md", SearchOption.AllDirectories))
@@ -95,6 +86,9 @@ public sealed partial class DocumentTests
 
     [GeneratedRegex(@"\]\((?<file>[^)\s#:]*)#(?<part>[^)\s]+)\)")]
     private static partial Regex PartLinkPattern();
+
+    [GeneratedRegex(@"href: ([^\s}]+)")]
+    private static partial Regex SideBarPattern();
 
     [GeneratedRegex(@"^#+ +(.*?) *$", RegexOptions.Multiline)]
     private static partial Regex HeadingPattern();

@@ -3,11 +3,11 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>docs/KVCTL.md agrees with the program.</summary>
+/// <summary>The written pages about kvctl agree with the program.</summary>
 [Trait("Tier", "e2e")]
 public sealed class ManualTests(OneMember member)
 {
-    private static readonly string Manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/KVCTL.md"));
+    private static readonly string Manual = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/kvctl.md"));
 
     [Fact]
     public async Task Transaction_OfTheManual_SucceedsOnce()
@@ -48,6 +48,6 @@ public sealed class ManualTests(OneMember member)
     {
         using var folder = new TestFolder();
         var code = await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", folder.Combine("missing/saved.db"));
-        Manual.Should().MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
+        (await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/command-line.md"))).Should().MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
     }
 }

@@ -6,7 +6,7 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Runs the jq command of docs/operations/AUDIT-LINES.md on the lines of a member.</summary>
+/// <summary>Runs the jq command of docs/reference/audit.md on the lines of a member.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class AuditRecipeTests
 {
@@ -36,7 +36,7 @@ public sealed partial class AuditRecipeTests
 
         using var folder = new TestFolder();
         await File.WriteAllLinesAsync(folder.Combine("audit.log"), (await audit.TakeAsync()).Select(static line => $"{{{line.Replace('\'', '"')}}}"));
-        var recipe = Recipe().Match(await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operations/AUDIT-LINES.md"))).Value;
+        var recipe = Recipe().Match(await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/audit.md"))).Value;
         var result = await ChildProcess.RunAsync("sh", ["-c", $"cd '{folder.Path}' && {recipe}"]);
 
         result.Errors.Should().BeEmpty();

@@ -4,15 +4,14 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Runs every block of docs/operations/ARCHIVE*.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
+/// <summary>Runs every block of docs/operate/archive.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class ArchiveManualTests : IDisposable
 {
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, string> _variables = [];
-    private readonly Dictionary<string, string> _blocks = Directory.GetFiles(Path.Combine(Checkout.Root, "docs/operations"), "ARCHIVE*.md")
-        .SelectMany(static page => Fence().Matches(File.ReadAllText(page)))
-        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value);
+    private readonly Dictionary<string, string> _blocks = Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/archive.md")))
+        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value.Replace("/etc/kvstore/kvstore", "$MEMBER", StringComparison.Ordinal));
 
     public void Dispose() => _folder.Dispose();
 
@@ -23,8 +22,7 @@ public sealed partial class ArchiveManualTests : IDisposable
         foreach (var pair in flags.Arguments.Chunk(2))
             _variables["ETCD_" + pair[0][2..].ToUpperInvariant().Replace('-', '_')] = pair[1];
         var ports = FreePorts.Take(2);
-        (_variables["PEER1"], _variables["PEER2"]) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
-        _variables["CLUSTER"] = $"m1={_variables["PEER1"]},m2={_variables["PEER2"]}";
+        _variables["INITIAL_CLUSTER"] = $"{WriteSettings("m1", ports[0])},{WriteSettings("m2", ports[1])}";
         _variables["PATH"] = string.Join(':', Path.GetDirectoryName(Checkout.Ctl), Path.GetDirectoryName(Checkout.Server), Environment.GetEnvironmentVariable("PATH"));
         _variables["ARCHIVE"] = "file://" + _folder.Combine("archive");
         (_variables["KVCTL_ENDPOINTS"], _variables["KVCTL_COMMAND_TIMEOUT"], _variables["KVCTL_DIAL_TIMEOUT"]) = (flags.Endpoint, "60s", "60s");
@@ -48,7 +46,9 @@ public sealed partial class ArchiveManualTests : IDisposable
         await RunAsync("snapshot");
         (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"])).Output.Should().MatchRegex("\"revision\":[0-9]{16},");
 
-        var same = (await RunAsync("restore-first")).Trim();
+        _variables["MEMBER"] = "m1";
+        var same = HistoryLine(await RunAsync("restore-first"));
+        _variables["MEMBER"] = "m2";
         // The operator's shell on the next machine has neither the variable nor the option -u.
         using (var forgetful = ChildProcess.Start("bash", ["-c", _blocks["restore-others"]], _variables, _folder.Path))
         {
@@ -57,9 +57,19 @@ public sealed partial class ArchiveManualTests : IDisposable
         }
 
         _variables["SAME"] = same;
-        (await RunAsync("restore-others")).Trim().Should().Be(same).And.StartWith("--history ");
+        HistoryLine(await RunAsync("restore-others")).Should().Be(same);
         Directory.Exists(_folder.Combine("m2.etcd/member")).Should().BeTrue();
         _blocks.Should().BeEmpty("every block is run");
+    }
+
+    private static string HistoryLine(string output) => output.Split('\n').Single(static line => line.StartsWith("--history ", StringComparison.Ordinal));
+
+    /// <summary>Writes the file that stands in for a machine's kvstore.env, and returns the member's entry in <c>--initial-cluster</c>.</summary>
+    private string WriteSettings(string name, int peerPort)
+    {
+        var url = $"http://127.0.0.1:{peerPort}";
+        File.WriteAllText(_folder.Combine(name + ".env"), $"ETCD_NAME={name}\nETCD_DATA_DIR={_folder.Combine(name + ".etcd")}\nETCD_INITIAL_ADVERTISE_PEER_URLS={url}\n");
+        return $"{name}={url}";
     }
 
     private ChildProcess Start(string block)

@@ -5,7 +5,7 @@ using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>`--decode` in each command that has it, and the blocks of docs/DECODING.md. KvStore.Decoding.Tests has the forms of values.</summary>
+/// <summary>`--decode` in each command that has it, and the blocks of docs/operate/decode.md. KvStore.Decoding.Tests has the forms of values.</summary>
 [Trait("Tier", "e2e")]
 public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {
@@ -26,7 +26,7 @@ public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassF
             ["KVCTL_COMMAND_TIMEOUT"] = "60s",
             ["KVCTL_DIAL_TIMEOUT"] = "60s",
         };
-        var page = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/DECODING.md"));
+        var page = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operate/decode.md"));
 
         Block().Matches(page).Should().NotBeEmpty().And.HaveCount(page.Split("```sh").Length - 1);
         foreach (Match block in Block().Matches(page))

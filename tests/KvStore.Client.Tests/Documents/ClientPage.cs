@@ -3,10 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The commands and the programs in docs/CLIENT.md.</summary>
+/// <summary>The commands and the programs in docs/develop/client.md.</summary>
 internal static partial class ClientPage
 {
-    private static readonly string Text = File.ReadAllText(Path.Combine(Checkout.Root, "docs/CLIENT.md"));
+    private static readonly string Text = File.ReadAllText(Path.Combine(Checkout.Root, "docs/develop/client.md"));
 
     public static IReadOnlyList<string> Commands { get; } = [.. ShellBlock().Matches(Text).Select(static block => block.Groups[1].Value)];
 

@@ -7,7 +7,7 @@ namespace KvStore.Client.Tests;
 public sealed partial class ShownCodeTests
 {
     private static readonly string[] _documents =
-        ["docs/CLIENT.md", "src/Client/KvStore.Client/README.md", "src/Client/KvStore.Client.Extensions/README.md"];
+        ["docs/develop/client.md", "docs/develop/hosting.md", "src/Client/KvStore.Client/README.md", "src/Client/KvStore.Client.Extensions/README.md"];
 
     [Fact]
     public void EveryShownLine_IsInAnExample_InOrder()
@@ -26,7 +26,7 @@ public sealed partial class ShownCodeTests
     [Fact]
     public void ShownPrefixes_OfSettingsCacheAndKeyRing_DoNotOverlap()
     {
-        string[] documents = [.. _documents, "docs/INTEGRATIONS.md", "src/Client/KvStore.Client.DataProtection/README.md"];
+        string[] documents = [.. _documents, "docs/develop/integrations.md", "src/Client/KvStore.Client.DataProtection/README.md"];
         var uses = documents.SelectMany(Blocks).SelectMany(static block => PrefixUse().Matches(block))
             .Select(static use => (Method: use.Groups[1].Value, Prefix: use.Groups[2].Value)).ToArray();
         uses.DistinctBy(static use => use.Method).Should().HaveCount(3);

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What docs/CLIENT.md shows of connecting and of hosting.</summary>
+/// <summary>What docs/develop/client.md shows of connecting and of hosting.</summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class HostingExamples(Members members)

@@ -145,7 +145,7 @@ internal sealed class EtcdCluster : IDisposable
     /// <summary>Runs the block of "Go back to etcd" for one member, in a shell that goes on after a failure.</summary>
     public async Task<ProcessResult> RunWayBackAsync(ServerProcess member)
     {
-        var guide = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operations/TAKEOVER.md"));
+        var guide = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operate/takeover.md"));
         var block = Regex.Match(guide, "```sh back-to-etcd\n(.*?)```", RegexOptions.Singleline).Groups[1].Value;
         block.Should().NotBeEmpty();
         return await ChildProcess.RunAsync("env",

@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class AlertTests
 {
-    private static readonly string Guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md"));
+    private static readonly string Guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/troubleshoot/index.md"));
     private static readonly string Rules = File.ReadAllText(Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml"));
 
     [Fact]
@@ -28,15 +28,14 @@ public sealed partial class AlertTests
         const string Alerts = "alarmraised archivebehind archivehasgap audittrailbehind certificateexpires filedescriptorslow keymemorylow "
             + "leaderchangesoften logsyncslow memberdown membermissing memberstalled noleader peersslow proposalsfail quorumatrisk requestsfail "
             + "spacelow spacerunsout storewriteslow";
-        Heading().Matches(Guide).Select(match => AnchorOf(match.Groups[1].Value)).Should().Contain(Alerts.Split(' '));
-
-        var pages = from Match link in MovedPart().Matches(Guide)
-                    from anchor in link.Groups["anchor"].Captures
-                    select $"{anchor.Value} {link.Groups["page"].Value}";
-        pages.Should().Contain(
+        var links = from Match part in MovedPart().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md")))
+                    select $"{AnchorOf(part.Groups["heading"].Value)} {part.Groups["link"].Value}";
+        links.Should().Contain(
         [
-            "a-member-with-the-wrong-data DISASTER", "a-slow-disk SPACE", "add-and-remove-members MEMBERS", "auth USERS", "certificates CERTIFICATES",
-            "compaction SPACE", "first-start FIRST-START", "logs HEALTH",
+            .. Alerts.Split(' ').Select(alert => $"{alert} troubleshoot/index.md#{alert}"),
+            "a-member-with-the-wrong-data troubleshoot/index.md#a-member-with-the-wrong-data", "a-slow-disk troubleshoot/index.md#a-slow-disk",
+            "add-and-remove-members operate/members.md", "auth operate/security.md#switch-authentication-on", "certificates operate/security.md",
+            "compaction operate/settings.md#compaction", "first-start start/cluster.md", "logs operate/monitor.md#logs",
         ]);
     }
 
@@ -72,7 +71,7 @@ public sealed partial class AlertTests
     [GeneratedRegex(@"\]\(#([^)]+)\)")]
     private static partial Regex Link();
 
-    [GeneratedRegex("""(<a id="(?<anchor>[^"]+)"></a>)+\[[^\]]+\]\(operations/(?<page>[A-Z-]+)\.md""")]
+    [GeneratedRegex(@"^## (?<heading>.+)\n\n\[.+\]\((?<link>.+)\)$", RegexOptions.Multiline)]
     private static partial Regex MovedPart();
 
     [GeneratedRegex(@"[^a-z0-9 -]")]

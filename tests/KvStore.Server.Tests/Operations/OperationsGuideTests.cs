@@ -37,14 +37,14 @@ public sealed partial class OperationsGuideTests
         File.ReadAllText(Path.Combine(Checkout.Root, "README.md")).Should().ContainAll(create, "apt-get install ./kvstore_", "kvctl member install ", start[2]);
     }
 
-    /// <summary>TAKEOVER is not one of the guide's pages.</summary>
+    /// <summary>The page on the takeover is not one of the guide's pages.</summary>
     [Fact]
     public void EveryPlaybook_IsOnThePageOfItsTask_WithTheVariablesOfItsManual()
     {
-        var manual = File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operations/ANSIBLE.md"));
+        var manual = File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operate/ansible.md"));
         var playbooks = Directory.GetFiles(Path.Combine(Checkout.Root, "deploy/ansible/playbooks"), "*.yml").Select(Path.GetFileNameWithoutExtension);
         OperationsGuide.Playbooks.Keys.Append("takeover").Should().BeEquivalentTo(playbooks);
-        File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operations/TAKEOVER.md")).Should().Contain("ansible-playbook -i inventory.yml kvstore.cluster.takeover");
+        File.ReadAllLines(Path.Combine(Checkout.Root, "docs/operate/takeover.md")).Should().Contain("ansible-playbook -i inventory.yml kvstore.cluster.takeover");
         foreach (var (name, block) in OperationsGuide.Playbooks)
         {
             block.Should().MatchRegex($$"""^ansible-playbook -i inventory.yml kvstore.cluster.{{name}}( -e "( ?kvstore_\w+=\$\{\w+:\?\})+")?\n$""");

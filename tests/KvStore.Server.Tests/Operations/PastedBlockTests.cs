@@ -7,7 +7,7 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class PastedBlockTests
 {
-    private const string Kubernetes = "docs/operations/KUBERNETES.md", Helm = "docs/operations/HELM.md";
+    private const string Kubernetes = "docs/reference/manifests.md", Helm = "docs/operate/kubernetes.md";
 
     /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
     private const string StandIns = """
@@ -26,7 +26,7 @@ public sealed partial class PastedBlockTests
     [Theory]
     [InlineData(Kubernetes)]
     [InlineData(Helm)]
-    [InlineData("docs/INSTALL.md")]
+    [InlineData("docs/start/install.md")]
     public async Task EveryBlock_WhenACommandFails_StopsAndFails(string page)
     {
         foreach (var block in BlocksOf(page).SelectMany(blocks => blocks))
@@ -44,7 +44,7 @@ public sealed partial class PastedBlockTests
     [InlineData("restore")]
     [InlineData("back")]
     public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) => FailEachCommandAsync(
-        BlocksOf("docs/operations/KUBEADM.md")[name].Single(), "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c");
+        BlocksOf("docs/operate/kubeadm.md")[name].Single(), "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c");
 
     [Theory]
     [InlineData(Kubernetes, "upgrade", "VERSION")]
@@ -63,6 +63,10 @@ public sealed partial class PastedBlockTests
     public async Task Rollout_WhenComplete_RecordsTheCluster(string block) =>
         (await RunAsync(BlocksOf(Kubernetes)[block].Single(), "VERSION=1 FAILING=0")).Calls
             .Should().ContainInOrder("kubectl rollout status statefulset/kvstore", "members.sh record");
+
+    /// <summary>Only the test of the manifests runs this block on machines.</summary>
+    [Fact]
+    public void Backup_WithHelm_IsThatOfTheManifests() => BlocksOf(Helm)[""].Should().Equal(BlocksOf(Kubernetes)["backup"].Single());
 
     private static ILookup<string, string> BlocksOf(string page) =>
         Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, page))).ToLookup(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);

@@ -7,10 +7,11 @@ public static partial class OperationsGuide
 {
     private static readonly string[] _pages =
     [
-        "FIRST-START", "SIZING", "SETTINGS", "HEALTH", "BACKUP", "RESTORE", "MEMBERS", "CERTIFICATES", "SPACE", "DISASTER", "USERS", "MOVE", "MIRROR", "UPGRADE",
+        "start/cluster", "operate/members", "operate/settings", "operate/upgrade", "operate/security", "operate/backup", "operate/move", "operate/monitor",
+        "troubleshoot/index", "reference/procedures",
     ];
 
-    private static readonly string _whole = string.Concat(_pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, $"docs/operations/{page}.md"))));
+    private static readonly string _whole = string.Concat(_pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, $"docs/{page}.md"))));
 
     /// <summary>Without the blocks that run playbooks.</summary>
     public static string Text { get; } = Playbook().Replace(_whole, "");

@@ -1,4 +1,4 @@
-# Continues the ClusterConfiguration of docs/operations/KUBEADM.md with what a node in a container needs.
+# Continues the ClusterConfiguration of docs/operate/kubeadm.md with what a node in a container needs.
 imageRepository: localhost/k8s
 dns: {disabled: true}
 proxy: {disabled: true}

@@ -3,10 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The blocks named <c>ansible-NAME</c> in the pages of docs/operations.</summary>
+/// <summary>The blocks named <c>ansible-NAME</c> in the pages of the manual.</summary>
 internal static partial class AnsibleManual
 {
-    private static readonly ILookup<string, string> Blocks = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs/operations"), "*.md")
+    private static readonly ILookup<string, string> Blocks = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
         .SelectMany(page => Fence().Matches(File.ReadAllText(page)))
         .ToLookup(block => block.Groups[1].Value, block => block.Groups[2].Value, StringComparer.Ordinal);
 

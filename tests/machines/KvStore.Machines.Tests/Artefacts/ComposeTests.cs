@@ -3,12 +3,13 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The files and blocks of docs/operations/COMPOSE.md. podman-compose stands in for <c>docker compose</c>.</summary>
+/// <summary>The files and blocks of docs/operate/compose.md. podman-compose stands in for <c>docker compose</c>.</summary>
+/// <remarks>The tests put Debian's etcd into an image of their own, with the user, paths and defaults from the source of Bitnami's image for 3.5.</remarks>
 public sealed class ComposeTests : IAsyncLifetime
 {
     private const string OurImage = "localhost/kvstore-etcd:latest";
 
-    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operations/COMPOSE.md");
+    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operate/compose.md");
 
     private readonly string _project = Podman.NewName();
     private readonly TestFolder _folder = new();

@@ -28,7 +28,7 @@ public sealed class DeveloperTests : IAsyncLifetime
     [Fact]
     public async Task InstalledTools_Serve()
     {
-        await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/INSTALL.md")["tools"]);
+        await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/start/install.md")["tools"]);
 
         (await _machine.ShellAsync(Started("kvstore") + ShellText.PutAndGet())).Should().Be(ShellText.PutAndGetOutput);
         (await _machine.ShellAsync("ls; kvstore --version")).Should().Contain("default.etcd").And.Contain($"KvStore Version: {Release.Version}\n");
@@ -43,7 +43,7 @@ public sealed class DeveloperTests : IAsyncLifetime
     [Fact]
     public async Task ToolsMemberForOtherSystems_Serves()
     {
-        await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/INSTALL.md")["tools"] + "find ~/.dotnet/tools -name '*.so' -delete");
+        await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/start/install.md")["tools"] + "find ~/.dotnet/tools -name '*.so' -delete");
 
         (await _machine.ShellAsync($"""
             cd "$(dirname "$(find .dotnet/tools -name KvStore.Tool.dll)")"

@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The Debian package and the archive, installed by the blocks of docs/INSTALL.md.</summary>
+/// <summary>The Debian package and the archive, installed by the blocks of docs/start/install.md.</summary>
 public sealed class InstallTests
 {
     private const string MainProcess = "systemctl show --property MainPID --value kvstore";
@@ -86,7 +86,7 @@ public sealed class InstallTests
         var machine = await Machine.StartAsync(suite, Release.Mount);
         try
         {
-            await machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/INSTALL.md")[block]);
+            await machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/start/install.md")[block]);
             return machine;
         }
         catch

@@ -41,10 +41,10 @@ public sealed class StorageTests(Releases releases)
         await room.UntilAsync("kvctl alarm list | grep 'memberID:[1-9].*CORRUPT'");
         await room.FailBlockAsync("corrupt", "OLD=");
         (await room.FailAsync("kvctl put k v")).Should().Contain("etcdserver: corrupt cluster");
-        (await room.RunBlockAsync("corrupt-find")).Should().Be("member3 differs\n");
+        (await room.ShellAsync("! kvctl doctor")).Should().Contain("AlarmRaised: member3: the alarm CORRUPT");
         await room.KillBlockAsync("corrupt", "OLD=member3");
         await room.RunBlockAsync("corrupt", "OLD=member3");
-        (await room.FailBlockAsync("corrupt-find")).Should().Contain("no alarm names a member");
+        (await room.ShellAsync("kvctl alarm list")).Should().BeEmpty();
         await room.ClearAsync(3);
         await room.AddMemberAsync(3);
         (await room.ShellAsync("kvctl --endpoints https://10.0.0.3:2379 get k")).Should().Be("k\nright\n");

@@ -2,7 +2,12 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The blocks of docs/operations/HELM.md on one real node. Two releases live side by side in one namespace.</summary>
+/// <summary>The blocks of docs/operate/kubernetes.md on one real node. Two releases live side by side in one namespace.</summary>
+/// <remarks>
+/// The volumes are folders of the node. There is no kube-proxy, so clients connect to the pods' names and not to the Service's address.
+/// The objects for cert-manager and the Prometheus operator, and the settings for S3, are only rendered and read. A drain, a change of the CA
+/// and an upgrade between two releases are not tested.
+/// </remarks>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmTests : IAsyncDisposable
 {
@@ -27,7 +32,7 @@ public sealed class HelmTests : IAsyncDisposable
 
         """;
 
-    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operations/HELM.md");
+    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operate/kubernetes.md");
     private readonly HashSet<string> _blocksRun = ["values"];
     private readonly Node _node = new(1);
 

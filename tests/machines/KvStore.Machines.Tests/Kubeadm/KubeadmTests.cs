@@ -3,9 +3,13 @@ using System.Globalization;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// The blocks of docs/operations/KUBEADM.md on real nodes. Control planes are costly and have timeouts of their own, so each test takes one
+/// The blocks of docs/operate/kubeadm.md on real nodes. Control planes are costly and have timeouts of their own, so each test takes one
 /// through several procedures, and no other test runs meanwhile.
 /// </summary>
+/// <remarks>
+/// The nodes are containers without systemd, pod network, load balancer or registry, so some preflight checks are skipped. The upgrades stay
+/// at one version of Kubernetes. The takeover of an external etcd is not tested.
+/// </remarks>
 [CollectionDefinition(nameof(KubeadmTests), DisableParallelization = true)]
 [Collection(nameof(KubeadmTests))]
 public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)

@@ -17,7 +17,7 @@ internal sealed class Node(int number) : IAsyncDisposable
 
     private static readonly string Scripts = Path.Combine(Checkout.Root, "tests/machines/kubeadm");
 
-    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operations/KUBEADM.md");
+    private static readonly Dictionary<string, string> Blocks = ShellText.BlocksOf("docs/operate/kubeadm.md");
 
     public string Container { get; } = Podman.NewName();
 

@@ -2,12 +2,13 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Runs the blocks of docs/operations/KUBERNETES.md in the life of one cluster. Only <c>kubectl exec</c> goes to podman instead of the API server.</summary>
+/// <summary>Runs the blocks of docs/reference/manifests.md in the life of one cluster. Only <c>kubectl exec</c> goes to podman instead of the API server.</summary>
+/// <remarks>A real kubelet, cluster DNS, a first start that fails, and the commands that give the nodes the image are not tested.</remarks>
 public sealed class KubernetesTests : IAsyncLifetime
 {
     private const string Script = "deploy/kubernetes/members.sh";
 
-    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/operations/KUBERNETES.md");
+    private readonly Dictionary<string, string> _blocks = ShellText.BlocksOf("docs/reference/manifests.md");
     private readonly HashSet<string> _blocksRun = [];
     private readonly TestFolder _folder = new();
     private readonly ControlPlane _control = new();
