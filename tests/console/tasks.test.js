@@ -145,7 +145,7 @@ for (const [kind, size] of [['kvstore', 3], ['etcd', 1]]) describe(kind, () => {
         await operator.open('/lost');
         await operator.sees('Value', 'This key does not exist.');
         await operator.press('Search for deletions');
-        await operator.sees('History', /Deleted.*second life.*Deleted.*first life.*whole history/);
+        await operator.sees('History', /Deleted.*second life.*Deleted.*first life.*all versions/);
         await operator.press(`Show revision ${revision}`);
         await operator.sees('Value', 'first life');
     });
@@ -341,7 +341,7 @@ for (const [kind, size] of [['kvstore', 3], ['etcd', 1]]) describe(kind, () => {
         assert.equal(await cluster.etcdctl('alarm', 'list'), '');
         await operator.go('Keys');
         await operator.open('/config/checkout');
-        await operator.sees('History', 'Older history was compacted.');
+        await operator.sees('History', 'Older versions were compacted.');
         await operator.sees('Value', '"replicas": 12');
     });
 

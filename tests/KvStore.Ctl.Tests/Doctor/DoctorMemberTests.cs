@@ -44,7 +44,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         }
 
         var low = await UntilAsync(["SpaceLow", "NoCompaction"], member.Endpoint, Usual);
-        low.TextOf("NoCompaction").Should().EndWith("the history was never compacted.");
+        low.TextOf("NoCompaction").Should().EndWith("old versions were never compacted.");
 
         await Awaiting(async () =>
         {

@@ -54,7 +54,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
                 (from, _value) = (compacted.CompactRevision.Value, null);
                 await NoteAsync($"revisions before {from} are compacted").ConfigureAwait(false);
                 if (from > now.Header.Revision)
-                    throw new CtlException(ExitCode.Error, "the history was compacted while it was read; run the command again");
+                    throw new CtlException(ExitCode.Error, "the versions were compacted while they were read; run the command again");
             }
         }
 

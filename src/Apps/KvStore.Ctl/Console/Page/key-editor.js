@@ -65,7 +65,7 @@ function edit({ key, version, onChanged }, stored, isDecoded) {
 function remove({ key, version, onChanged }) {
     const result = h('div'), confirm = button('Delete', run, { class: 'danger' });
     const dialog = openDialog('Delete key',
-        h('p', {}, 'Delete ', line(key), `, as shown at revision ${version.revision}? Its history stays until a compaction.`),
+        h('p', {}, 'Delete ', line(key), `, as shown at revision ${version.revision}? Its old versions stay until a compaction.`),
         result, row(button('Cancel', () => dialog.close()), confirm));
     function run() {
         return attempt(dialog, confirm, result, onChanged, async () => {

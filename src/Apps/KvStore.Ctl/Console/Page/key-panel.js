@@ -114,7 +114,7 @@ const versionTable = (versions, show) => table('Versions', versions, [
 /** @param {Answers['history']['end']} end @param {() => unknown} extend */
 const ending = (end, extend) => ({
     more: [button('Older versions', extend)],
-    absent: [button('Search for deletions', extend), muted('The member reads its whole history for this, which can slow down a large etcd.')],
-    compacted: [muted('Older history was compacted.')],
-    start: [muted('This is the whole history.')],
+    absent: [button('Search for deletions', extend), muted('The member reads all old versions of all keys for this, which can slow down a large etcd.')],
+    compacted: [muted('Older versions were compacted.')],
+    start: [muted('These are all versions.')],
 })[end];

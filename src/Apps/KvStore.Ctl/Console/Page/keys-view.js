@@ -13,7 +13,7 @@ export const keysView = ({ params, session, signal }) => {
     const prefix = input(params.prefix ?? '', { class: 'grow', placeholder: 'All keys. Type \\xNN for any byte.' });
     const delimiter = input(params.delimiter ?? '/', { class: 'short' }), part = input('', { class: 'grow', type: 'search', required: true });
     const box = h('div', { class: 'card tree' });
-    const panel = h('div', { class: 'stack', tabindex: -1 }, card('Value', empty('Choose a key to see its value and history.')));
+    const panel = h('div', { class: 'stack', tabindex: -1 }, card('Value', empty('Choose a key to see its value and its versions.')));
     const nextTree = turns(signal), nextKey = turns(signal), search = keySearch({ onChoose: reveal, signal });
     /** The prefix of the tree and of a search. The field may have a key by now. */
     let listed = '';

@@ -11,7 +11,7 @@ export const maintenanceView = ({ session, signal }) => {
     const disabled = !session.mayWrite, alarms = h('div'), members = h('div'), current = muted();
     const revision = input('', { required: true, pattern: '[1-9][0-9]*', inputmode: 'numeric', disabled });
     followCluster(signal, cluster => {
-        refresh(current, `Removes the history before a revision. The current revision is ${cluster.revision ?? 'unknown'}.`);
+        refresh(current, `Removes the old versions before a revision. The current revision is ${cluster.revision ?? 'unknown'}.`);
         refresh(alarms, !cluster.leader && cluster.alarms.length === 0 ? muted('Alarms are unknown until a member reports a leader.') : table('Alarms', cluster.alarms, [
             ['Alarm', ({ alarm }) => badge('bad', alarm)],
             ['Member', ({ member }) => name(memberName(cluster, member))],
@@ -40,7 +40,7 @@ const disarm = (cluster, alarm) => ask('Disarm', () => call('disarm', { ...alarm
 
 /** @param {Int64} revision */
 const compact = revision => ask('Compact', () => call('compact', { revision }),
-    `Remove all history before revision ${revision}? This cannot be undone. Watchers that are behind this revision must start again.`);
+    `Remove all old versions before revision ${revision}? This cannot be undone. Watchers that are behind this revision must start again.`);
 
 /** @param {Member} member */
 const defragment = member => ask('Defragment', () => call('defragment', { member: member.id }),

@@ -78,7 +78,7 @@ internal static class SpaceChecks
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
             return null;
         return new(Ailment.NoCompaction, isOverdue || isCostly ? Severity.Warning : Severity.Notice, Member: null,
-            $"{Count(kept)} revisions are kept for {Count(keys)} keys; " + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "the history was never compacted."),
+            $"{Count(kept)} revisions are kept for {Count(keys)} keys; " + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "old versions were never compacted."),
             "Give each member --auto-compaction-retention, unless it has it (`kvctl member configure ETCD_AUTO_COMPACTION_RETENTION=1h`, and a restart). "
             + "`kvctl compaction REVISION` compacts once.");
     }
