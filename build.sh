@@ -47,6 +47,7 @@ usage() {
 ./build.sh publish              make only kvstore and kvctl as native programs, in .cache/publish
 ./build.sh pack                 make only the NuGet packages, in .cache/packages
 ./build.sh kubernetes-table     make the decoder's table of Kubernetes' fields from Debian's newest packages, and check it with their samples
+./build.sh docs [serve]         make the site of the manual in .cache/site, and fail on a broken link; `serve` then shows it at 127.0.0.1:8080
 ./build.sh version              print the version of this commit
 TXT
 }
@@ -59,6 +60,7 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/release.sh
 . eng/tiers.sh
 . eng/soak.sh
+. eng/docs.sh
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
 sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
@@ -273,6 +275,7 @@ case "${1:-help}" in
       *) die "give 'package' or 'package arm64', not 'package ${*:2}'" ;;
     esac ;;
   kubernetes-table) kubernetes_table ;;
+  docs) shift; docs "$@" ;;
   version) version ;;
   help | -h | --help) usage ;;
   *) usage >&2; exit 2 ;;

@@ -1,0 +1,6 @@
+- name: Manual
+  href: docs/
+- name: .NET API
+  href: api/
+- name: Contributing
+  href: CONTRIBUTING.md
