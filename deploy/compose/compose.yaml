@@ -7,7 +7,7 @@
 #   sudo chown -R 10379:10379 deploy/compose/certs
 #   docker compose -f deploy/compose/compose.yaml up
 #
-# Compose uses the image of a release if you have loaded it (docs/INSTALL.md), and builds one otherwise.
+# Compose uses the image of a release if you have loaded it (docs/start/install.md), and builds one otherwise.
 # For production, run each member on its own machine.
 name: kvstore
 

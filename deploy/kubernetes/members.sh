@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Changes the members of a StatefulSet in kubectl's current namespace (docs/operations/KUBERNETES.md). If it is interrupted, run it again.
+# Changes the members of a StatefulSet in kubectl's current namespace (docs/reference/manifests.md). If it is interrupted, run it again.
 set -euo pipefail
 
 usage() {

@@ -1,5 +1,5 @@
 # Made from deploy/helm by make-manifests.sh. Edit your own copy as you like; for the project, change the chart.
-# Three members with TLS. docs/operations/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
+# Three members with TLS. docs/reference/manifests.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -115,12 +115,12 @@ tests:
           - exp_labels: {severity: critical, job: kvstore, instance: a, part: log}
             exp_annotations:
               summary: "a: the part log has made no progress for 1m 30s."
-              runbook_url: file:///usr/share/doc/kvstore/OPERATIONS.md#memberstalled
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#memberstalled
       - {alertname: MemberStalled, eval_time: 10m, exp_alerts: []}
 
   - name: an alarm fires once until it is disarmed, and links to the published page
     interval: 5m
-    external_labels: {kvstore_runbook: "https://git.example.com/OPERATIONS.md"}
+    external_labels: {kvstore_runbook: "https://example.com/troubleshoot/index.html"}
     input_series:
       - {series: 'etcd_debugging_server_alarms{job="kvstore", instance="a", alarm_type="CORRUPT", server_id="9"}', values: 1 stale}
       - {series: 'etcd_debugging_server_alarms{job="kvstore", instance="b", alarm_type="CORRUPT", server_id="9"}', values: 1 stale}
@@ -131,7 +131,7 @@ tests:
           - exp_labels: {severity: critical, job: kvstore, alarm_type: CORRUPT, server_id: "9"}
             exp_annotations:
               summary: "kvstore refuses writes: the alarm CORRUPT is raised for member 9."
-              runbook_url: https://git.example.com/OPERATIONS.md#alarmraised
+              runbook_url: https://example.com/troubleshoot/index.html#alarmraised
       - {alertname: AlarmRaised, eval_time: 5m, exp_alerts: []}
 
   - name: keys that nearly fill their memory fire, unless a compaction frees it
@@ -175,11 +175,11 @@ tests:
           - exp_labels: {severity: warning, instance: a, file: expired.crt}
             exp_annotations:
               summary: "a: a certificate in expired.crt has expired."
-              runbook_url: file:///usr/share/doc/kvstore/OPERATIONS.md#certificateexpires
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#certificateexpires
           - exp_labels: {severity: warning, instance: a, file: 29-days.crt}
             exp_annotations:
               summary: "a: a certificate in 29-days.crt expires in 29d 0h 0m 0s."
-              runbook_url: file:///usr/share/doc/kvstore/OPERATIONS.md#certificateexpires
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#certificateexpires
 
   - name: an audit trail fires while it stays behind, and for a time after it dropped lines
     interval: 5m

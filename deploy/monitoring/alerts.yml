@@ -1,4 +1,4 @@
-# docs/OPERATIONS.md says what to do, under the alert's name (runbook_url). The link leads to the page that the package installs,
+# docs/troubleshoot/index.md says what to do, under the alert's name (runbook_url). The link leads to the page that the package installs,
 # or to the URL in the external label kvstore_runbook (prometheus.yml).
 # Scrape the members of each cluster in a job of their own, whose name contains "kvstore" or "etcd".
 groups:
@@ -19,14 +19,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#memberdown'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberdown'
       - alert: MemberMissing
         expr: job:members:count - (count by (job) (up{job=~".*(kvstore|etcd).*"}) or 0 * job:members:count) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }}: Prometheus has no target for {{ $value }} of its members."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#membermissing'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membermissing'
       - alert: QuorumAtRisk
         # Only while a member is down: clusters of one or two never survive a failure.
         expr: >-
@@ -36,40 +36,40 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }}: one more failure stops writes, or writes have already stopped."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#quorumatrisk'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#quorumatrisk'
       - alert: NoLeader
         expr: etcd_server_has_leader == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no leader."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#noleader'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#noleader'
       - alert: MemberStalled
         expr: kvstore_stalled_seconds > 5
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the part {{ $labels.part }} has made no progress for {{ $value | humanizeDuration }}."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#memberstalled'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberstalled'
       - alert: LeaderChangesOften
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the leader changed {{ $value }} times in 15 minutes; the network or a disk is too slow for the election timeout."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#leaderchangesoften'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#leaderchangesoften'
       - alert: ProposalsFail
         expr: rate(etcd_server_proposals_failed_total[15m]) > 5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} proposals fail every second."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#proposalsfail'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#proposalsfail'
       - alert: LogSyncSlow
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: 99th percentile of a log sync is {{ $value }} s."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#logsyncslow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#logsyncslow'
       - alert: StoreWriteSlow
         # The store writes to memory. A slow disk shows in its flushes, and then in a few writes that wait long, far fewer than 1 %.
         expr: >-
@@ -81,14 +81,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: writes or flushes of the store are slow."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#storewriteslow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#storewriteslow'
       - alert: PeersSlow
         expr: histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} to {{ $labels.To }}: 99th percentile of a round trip is {{ $value }} s."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#peersslow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#peersslow'
       - alert: RequestsFail
         expr: >-
           100 * sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job=~".*(kvstore|etcd).*", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
@@ -97,21 +97,21 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} % of {{ $labels.grpc_method }} fail."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#requestsfail'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#requestsfail'
       - alert: SpaceLow
         expr: 100 * etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 85
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its quota; at 100 % it refuses writes."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacelow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#spacelow'
       - alert: KeyMemoryLow
         expr: 100 * kvstore_memory_keys_ratio > 85
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "The keys of {{ $labels.instance }} use {{ $value }} % of their memory; at 100 % the cluster refuses writes."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#keymemorylow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#keymemorylow'
       - alert: FileDescriptorsLow
         # A member keeps descriptors for its files, so with a low limit it closes new connections long before 80 % are open.
         expr: >-
@@ -121,14 +121,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value }} % of its file descriptors or client connections."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#filedescriptorslow'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#filedescriptorslow'
       - alert: AlarmRaised
         # Every member reports every alarm.
         expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes: the alarm {{ $labels.alarm_type }} is raised for member {{ $labels.server_id }}."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#alarmraised'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#alarmraised'
       - alert: SpaceRunsOut
         # Four hours even out the rise and fall between compactions. A size that no longer grows is left to SpaceLow. A negative quota means no limit.
         expr: >-
@@ -138,13 +138,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fills its quota within four hours if it keeps growing at this rate."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#spacerunsout'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#spacerunsout'
       - alert: CertificateExpires
         expr: kvstore_certificate_expiration_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a certificate in {{ $labels.file }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ humanizeDuration $value }}{{ end }}."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#certificateexpires'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#certificateexpires'
       - alert: AuditTrailBehind
         # Lines can be dropped between two scrapes that both find the trail in time.
         expr: kvstore_audit_behind == 1 or increase(kvstore_audit_lines_dropped_total[15m]) > 0
@@ -152,18 +152,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the audit trail is behind or has dropped lines."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#audittrailbehind'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#audittrailbehind'
       - alert: ArchiveBehind
         expr: kvstore_archive_lag_seconds > 30
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the archive lacks the changes of the last {{ humanizeDuration $value }}."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#archivebehind'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#archivebehind'
       - alert: ArchiveHasGap
         # A restart is a common cause, and then the first sample of the counter already has the gap.
         expr: increase(kvstore_archive_gaps_total[1h]) > 0 or (kvstore_archive_gaps_total > 0 and time() - process_start_time_seconds < 3600)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: the archive has a gap, whose moments cannot be restored."
-          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/OPERATIONS.md" }}#archivehasgap'
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#archivehasgap'

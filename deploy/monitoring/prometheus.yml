@@ -2,8 +2,8 @@
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
-  # If you publish OPERATIONS.md, give its URL here, so that alerts link to it:
-  # external_labels: {kvstore_runbook: "https://git.example.com/kvstore/docs/OPERATIONS.md"}
+  # If you publish the manual, give the URL of its page Troubleshoot here, so that alerts link to it:
+  # external_labels: {kvstore_runbook: "https://example.com/kvstore/docs/troubleshoot/index.html"}
 rule_files:
   - alerts.yml
 scrape_configs:

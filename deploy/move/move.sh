@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves the keys of an etcd cluster to KvStore, and back (docs/operations/MOVE.md and MIRROR.md). Each step can be run again.
+# Moves the keys of an etcd cluster to KvStore, and back (docs/operate/move.md). Each step can be run again.
 #
 #   move.sh snapshot FILE               saves a snapshot of etcd
 #   move.sh compare                     fails, and shows the first differences, unless both have the same keys and values

@@ -76,7 +76,7 @@ public sealed partial class DocumentTests
             .Where(static link => link.Length > 0 && !link.Contains("://", StringComparison.Ordinal));
 
     /// <summary>The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.</summary>
-    private static IEnumerable<string> Headings(string text) =>
+    internal static IEnumerable<string> Headings(string text) =>
         HeadingPattern().Matches(CodePattern().Replace(text, "")).Select(static match =>
             string.Concat(match.Groups[1].Value.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-' or '_')).Replace(' ', '-'))
             .Concat(AnchorPattern().Matches(text).Select(static match => match.Groups[1].Value));

@@ -1,4 +1,4 @@
-# docs/operations/HELM.md explains these values.
+# docs/operate/kubernetes.md explains these values.
 
 # The number of members: 1, 3, 5, 7 or 9. On a running cluster, run `members.sh scale` first.
 size: 3

@@ -14,7 +14,7 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// All services of a member, answered by a cluster of KvStore or etcd (docs/operations/PROXIES.md). The proxy knows no users: it passes each token on,
+/// All services of a member, answered by a cluster of KvStore or etcd (docs/operate/proxies.md). The proxy knows no users: it passes each token on,
 /// and members decide. Call <see cref="Start"/> once it listens. To end it, call <see cref="Stop"/>, close the listeners, and dispose it.
 /// </summary>
 public sealed class GrpcProxy : IAsyncDisposable

@@ -23,7 +23,7 @@ internal sealed class FaultModel
 
     public void Count(string what) => _counts.AddOrUpdate(what, 1, static (_, count) => count + 1);
 
-    /// <summary>Makes a write of which there is no second, and judges its end as the example in CLIENT.md does. Null unless it was done.</summary>
+    /// <summary>Makes a write of which there is no second, and judges its end as the example in the manual does. Null unless it was done.</summary>
     public async Task<Revision?> WriteAsync(Change change, Func<Task<Revision>> write)
     {
         var (outcome, at) = (Outcome.Unknown, Revision.Zero);

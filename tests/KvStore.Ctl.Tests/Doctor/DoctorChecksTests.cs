@@ -171,7 +171,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     {
         var found = JudgeListed([.. Enumerable.Range(1, 3).Select(id => Listed((ulong)id, isUp: id > down))]);
         AdviceOf(found, "MemberDown").Contains("--replace", StringComparison.Ordinal).Should().Be(hasMajority);
-        AdviceOf(found, "QuorumAtRisk").Contains("DISASTER.md", StringComparison.Ordinal).Should().Be(!hasMajority);
+        AdviceOf(found, "QuorumAtRisk").Contains("#a-majority-is-lost", StringComparison.Ordinal).Should().Be(!hasMajority);
     }
 
     [Fact]

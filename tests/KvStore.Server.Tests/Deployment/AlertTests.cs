@@ -59,7 +59,7 @@ public sealed partial class AlertTests
     [GeneratedRegex(@"^\s+- alert: (\S+)$", RegexOptions.Multiline)]
     private static partial Regex Alert();
 
-    [GeneratedRegex(@"^\s+runbook_url: '\{\{ or \$externalLabels\.kvstore_runbook ""file:///usr/share/doc/kvstore/OPERATIONS\.md"" \}\}#(\S+)'$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^\s+runbook_url: '\{\{ or \$externalLabels\.kvstore_runbook ""file:///usr/share/doc/kvstore/troubleshoot/index\.md"" \}\}#(\S+)'$", RegexOptions.Multiline)]
     private static partial Regex Runbook();
 
     [GeneratedRegex(@"^### (.+)$", RegexOptions.Multiline)]

@@ -1,4 +1,4 @@
-"""The steps of a takeover on a member's machine (docs/operations/TAKEOVER.md).
+"""The steps of a takeover on a member's machine (docs/operate/takeover.md).
 
 KvStore runs as etcd's user, with etcd's flags. No file of etcd gets another owner or place, so etcd can start again until the member has voted.
 """

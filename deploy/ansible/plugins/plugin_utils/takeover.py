@@ -1,4 +1,4 @@
-"""Decides the order of a takeover (docs/operations/TAKEOVER.md)."""
+"""Decides the order of a takeover (docs/operate/takeover.md)."""
 
 from __future__ import annotations
 

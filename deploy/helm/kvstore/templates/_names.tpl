@@ -61,7 +61,7 @@ A list is empty only in that case: with a cluster, it has at least its kind.
 */}}
 {{- define "kvstore.madeOnce" -}}
 {{- if not (lookup "v1" "Service" .Release.Namespace "") }}
-# Rendered without a cluster, so this can be applied only once. See "Argo CD and helm template" in HELM.md.
+# Rendered without a cluster, so this can be applied only once. See docs/operate/kubernetes.md#argo-cd-and-helm-template.
 immutable: true
 {{- end }}
 {{- end -}}

@@ -66,6 +66,6 @@
 
 {{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}
 {{- if ne . (include "kvstore.storage" $) -}}
-{{- fail (printf "the volumes are %s, and an upgrade cannot change that. See 'Larger volumes' in HELM.md" .) -}}
+{{- fail (printf "the volumes are %s, and an upgrade cannot change that. See 'Larger volumes' in the manual's page operate/kubernetes.md" .) -}}
 {{- end -}}
 {{- end -}}

@@ -1,7 +1,7 @@
 {{- $name := include "kvstore.name" . -}}
 {{- $archive := ternary .Values.archive dict (ne .Values.archive.url "") -}}
 {{- if .Values.plainManifests -}}
-# Three members with TLS. docs/operations/KUBERNETES.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
+# Three members with TLS. docs/reference/manifests.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 {{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -7,7 +7,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The commands around a start on etcd's data directory (docs/operations/TAKEOVER.md).</summary>
+/// <summary>The commands around a start on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
     /// <summary>A running etcd changes its files while they are read, which can look like damage.</summary>

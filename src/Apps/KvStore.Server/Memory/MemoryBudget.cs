@@ -3,7 +3,7 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// The memory of a member, and its largest parts, in bytes (docs/operations/MEMORY.md). <see cref="MemoryShares"/> divides
+/// The memory of a member, and its largest parts, in bytes (docs/concepts/memory.md). <see cref="MemoryShares"/> divides
 /// <see cref="WorkBytes"/> further.
 /// </summary>
 internal sealed record MemoryBudget

@@ -1,6 +1,6 @@
 namespace KvStore.Api;
 
-/// <summary>Settings and limits of the Top service and of the metrics of prefixes (docs/operations/TOP.md).</summary>
+/// <summary>Settings and limits of the Top service and of the metrics of prefixes (docs/operate/top.md).</summary>
 public sealed record TopOptions
 {
     /// <summary>Keys and names of users are cut to this length, which one byte can hold.</summary>

@@ -26,7 +26,7 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
         yield return Printable($"{count}: {Summary}." + (Unchecked.Count > 0 ? $" Not checked: {string.Join("; ", Unchecked)}." : ""));
     }
 
-    /// <summary>docs/operations/DOCTOR.md describes the fields.</summary>
+    /// <summary>docs/reference/tools.md#doctor describes the fields.</summary>
     public void WriteJson(Utf8JsonWriter json)
     {
         json.WriteStartObject();

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
-/// <summary>`doctor`: prints what is wrong with a cluster, or soon will be (docs/operations/DOCTOR.md).</summary>
+/// <summary>`doctor`: prints what is wrong with a cluster, or soon will be (docs/operate/monitor.md).</summary>
 internal static class DoctorCommand
 {
     public static CtlCommand Definition { get; } = new("doctor", "Finds what is wrong with a cluster or soon will be, and says what to do")

@@ -1,6 +1,6 @@
 namespace KvStore.Ctl;
 
-/// <summary>`top`: live on a terminal, otherwise one report (docs/operations/TOP.md).</summary>
+/// <summary>`top`: live on a terminal, otherwise one report (docs/operate/top.md).</summary>
 internal static class TopCommand
 {
     public static CtlCommand Definition { get; } = new("top", "Shows the busiest prefixes, users and clients, and the slowest calls", "[prefix]")

@@ -5,7 +5,7 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
-/// <summary>A report as one line of JSON, in ASCII. docs/operations/TOP.md describes the fields.</summary>
+/// <summary>A report as one line of JSON, in ASCII. docs/reference/tools.md#top describes the fields.</summary>
 internal static class TopJson
 {
     public static string Of(TopReport report)

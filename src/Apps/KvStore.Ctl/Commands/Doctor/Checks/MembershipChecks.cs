@@ -102,7 +102,7 @@ internal static class MembershipChecks
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
                 $"{up} of {voters} voting members are up, and writes need {majority}. " + (up < majority ? "Writes have stopped." : "One more failure stops them."),
                 "Bring the missing members back first, and stop no other member."
-                + (up < majority ? " If a majority has lost its data, follow operations/DISASTER.md." : ""));
+                + (up < majority ? " If a majority has lost its data, see troubleshoot/index.md#a-majority-is-lost in the manual." : ""));
         }
 
         if (voters > 0 && voters % 2 == 0)
