@@ -5,7 +5,7 @@ namespace KvStore.Architecture.Tests;
 /// <summary>Alerts, findings, messages and comments name pages of the manual. People follow them long after the release that printed them.</summary>
 public sealed partial class PrintedLinkTests
 {
-    private static readonly string[] _kinds = [".cs", ".csproj", ".js", ".json", ".proto", ".py", ".service", ".env", ".sh", ".tpl", ".txt", ".yaml", ".yml"];
+    private static readonly string[] _kinds = [".cs", ".csproj", ".js", ".json", ".md", ".proto", ".py", ".service", ".env", ".sh", ".tpl", ".txt", ".yaml", ".yml"];
 
     [Fact]
     public void LinksInTheCode_LeadToPagesAndHeadings()
