@@ -57,14 +57,16 @@ show_source() {
   fi
 }
 
-# docfx reads the compiled libraries and their comments. This one references the others. $1 = a folder for them
+# docfx reads the compiled libraries and their comments. These four reference the others. $1 = a folder for them
 stage_libraries() {
-  local library=KvStore.Client.DataProtection log="$CACHE/site-build.log"
-  say "building the .NET client"
-  sdk build "src/Client/$library" --artifacts-path "$CACHE/site-build" -p:RunAnalyzers=false -p:CopyLocalLockFileAssemblies=true >"$log" 2>&1 ||
-    { cat "$log" >&2; die "the build failed"; }
+  local library log="$CACHE/site-build.log"
+  say "building the .NET packages"
   mkdir -p "$1"
-  cp "$CACHE/site-build/bin/$library/release/"*.{dll,xml} "$1"
+  for library in KvStore.Client.DataProtection KvStore.TestServer KvStore.Aspire.Client KvStore.Aspire.Hosting; do
+    sdk build "src/Client/$library" --artifacts-path "$CACHE/site-build" -p:RunAnalyzers=false -p:CopyLocalLockFileAssemblies=true >"$log" 2>&1 ||
+      { cat "$log" >&2; die "the build failed"; }
+    cp "$CACHE/site-build/bin/$library/release/"*.{dll,xml} "$1"
+  done
 }
 
 # The index of the search has the manual and the API reference. Pages for contributors would bury the answers.
