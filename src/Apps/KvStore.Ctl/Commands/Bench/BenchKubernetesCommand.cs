@@ -23,7 +23,7 @@ internal static class BenchKubernetesCommand
             Flag.Duration("--duration", "0s", "how long to measure; more than two periods (0s: two and a half periods)"),
             Flag.Duration("--warm-up", "5s", "how long to run the load before measuring"),
             Flag.Text("--key-prefix", "/kvctl-bench-kubernetes/", "prefix of all keys; it must have no keys, and the keys are deleted afterwards"),
-            Flag.Boolean("--allow-other-keys", "run although the cluster has other keys; the compactions delete their history"),
+            Flag.Boolean("--allow-other-keys", "run although the cluster has other keys; the compactions delete their old versions"),
             Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule"),
         ],
         HasTimeout = false,
