@@ -93,7 +93,7 @@ public sealed class MvccWriterTests
 
         using var view = _store.OpenView();
         var history = new List<KeyEvent>();
-        view.ReadEvents(new Revision(2), new Revision(3), 10, 1000, withPrevious: true, history);
+        view.ReadEvents(WantedKeys.All, new Revision(2), new Revision(3), 10, 1000, withPrevious: true, history);
         history.Select(one => one.Previous).Should().Equal(expected);
     }
 

@@ -26,6 +26,24 @@ public sealed class RevisionReadsTests : IDisposable
     }
 
     [Fact]
+    public void HistoryOfOneQuietKey_LoadsNoOtherValue()
+    {
+        Fill(keys: 5000, perTxn: 20);
+        _rows.Reset();
+        EventsOf((Key(2500), [.. Key(2500), 0])).Should().Equal("value2500");
+        (_rows.Scans, _rows.Gets).Should().Be((0, 1));
+    }
+
+    [Fact]
+    public void HistoryOfManyBusyKeys_IsScanned_AndHasOnlyThese()
+    {
+        Fill(keys: 5000, perTxn: 20);
+        _rows.Reset();
+        EventsOf((Key(100), null)).Should().Equal(Enumerable.Range(100, 4900).Select(i => $"value{i}"));
+        (_rows.Scans, _rows.Gets).Should().Be((1, 0));
+    }
+
+    [Fact]
     public void ListThatWasAnnounced_IsReadByOneScanAndNoSearch()
     {
         Fill(keys: 500, perTxn: 20);
@@ -177,6 +195,14 @@ public sealed class RevisionReadsTests : IDisposable
         }
 
         return "";
+    }
+
+    private List<string> EventsOf((byte[] From, byte[]? To) range)
+    {
+        using var view = _store.OpenView();
+        var events = new List<KeyEvent>();
+        view.ReadEvents(new WantedKeys([range]), new Revision(1), view.Current, 1000, 1 << 20, withPrevious: true, events).Should().Be(view.Current.Next);
+        return events.ConvertAll(static change => Protocol(change.KeyValue.Span));
     }
 
     private void Fill(int keys, int perTxn)

@@ -3,60 +3,90 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>One read of past events from the <c>R</c> table, for unsynced watchers.</summary>
-internal sealed class HistoryReading
+/// <summary>
+/// One read of past events from the <c>R</c> table, for unsynced watchers. If the index can name the wanted changes cheaply, only these are
+/// fetched. Otherwise the table is scanned. The limits count all that is loaded, wanted or not, because they bound the time of a read.
+/// </summary>
+internal sealed class HistoryReading(IndexSlabs slabs, IndexVersion version, IOrderedStore store, int revisionsMax, long bytesMax, bool withPrevious)
 {
     /// <summary>Smaller than the blocks for new events, which would be mostly empty after a short read.</summary>
     private const int BlockBytes = 16 * 1024;
 
-    private readonly IndexSlabs _slabs;
-    private readonly IndexVersion _version;
-    private readonly IOrderedStore _store;
-    private readonly bool _withPrevious;
     private readonly EventBlocks _blocks = new(BlockBytes);
 
     /// <summary>The version of each key's last event in this read. The dictionary key is the number of the key's newest version.</summary>
     private readonly Dictionary<uint, uint> _reached = [];
 
-    public HistoryReading(IndexSlabs slabs, IndexVersion version, IOrderedStore store, bool withPrevious)
+    private Revision _last;
+    private int _revisions;
+    private long _bytes;
+
+    public Revision Read(WantedKeys keys, Revision from, Revision to, List<KeyEvent> events) =>
+        ChangeSearch.Find(slabs, version, keys, from) is { } changes ? Fetch(changes, to, events) : Scan(keys, from, to, events);
+
+    private Revision Fetch(List<(ItemRevision Revision, uint Record)> changes, Revision to, List<KeyEvent> events)
     {
-        _slabs = slabs;
-        _version = version;
-        _store = store;
-        _withPrevious = withPrevious;
+        var stored = new ByteWriter();
+        var reads = new RevisionReads(store);
+        try
+        {
+            foreach (var (revision, record) in changes)
+            {
+                if (revision.Main > to)
+                    break;
+                if (!TryEnter(revision.Main))
+                    return revision.Main;
+                stored.Clear();
+                var found = reads.TryCopy(revision, stored);
+                Check.That(found, "the store has every change above the compacted revision");
+                _bytes += stored.WrittenCount;
+                var previous = withPrevious ? IndexSearch.VersionBefore(slabs, in slabs.Records[record]) : null;
+                events.Add(EventOf(revision, stored.WrittenSpan, previous));
+            }
+
+            return to.Next;
+        }
+        finally
+        {
+            reads.Dispose();
+        }
     }
 
-    public Revision Read(Revision from, Revision to, int revisionsMax, long bytesMax, List<KeyEvent> events)
+    private Revision Scan(WantedKeys keys, Revision from, Revision to, List<KeyEvent> events)
     {
         Span<byte> first = stackalloc byte[StoreKeys.RevisionKeyBytes];
         Span<byte> end = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(first, new ItemRevision(from, 0));
         StoreKeys.WriteRevisionKey(end, new ItemRevision(to.Next, 0));
-        var revisions = 0;
-        long bytes = 0;
-        var last = Revision.Zero;
-        using var scan = _store.Scan(first, end);
+        using var scan = store.Scan(first, end);
         while (scan.MoveNext())
         {
             var revision = StoreKeys.ReadRevisionKey(scan.Key);
-            if (revision.Main != last)
-            {
-                // Read at least one revision, whatever its size; otherwise the reader would make no progress.
-                if (revisions > 0 && (revisions >= revisionsMax || bytes >= bytesMax))
-                    return revision.Main;
-                revisions++;
-                last = revision.Main;
-            }
-
-            var read = EventOf(revision, scan.Value);
-            bytes += read.KeyValue.Length;
-            events.Add(read);
+            if (!TryEnter(revision.Main))
+                return revision.Main;
+            var stored = scan.Value;
+            _bytes += stored.Length;
+            var key = stored[KeyValueWire.KeyOf(stored, out _)];
+            if (keys.Contains(key))
+                events.Add(EventOf(revision, stored, withPrevious ? PreviousOf(key, revision) : null));
         }
 
         return to.Next;
     }
 
-    private KeyEvent EventOf(ItemRevision revision, ReadOnlySpan<byte> stored)
+    /// <summary>False if the read must end before this revision. The first is read whatever its size; otherwise the reader would make no progress.</summary>
+    private bool TryEnter(Revision revision)
+    {
+        if (revision == _last)
+            return true;
+        if (_revisions > 0 && (_revisions >= revisionsMax || _bytes >= bytesMax))
+            return false;
+        _revisions++;
+        _last = revision;
+        return true;
+    }
+
+    private KeyEvent EventOf(ItemRevision revision, ReadOnlySpan<byte> stored, ItemRevision? previous)
     {
         var keyRange = KeyValueWire.KeyOf(stored, out var isTombstone);
         var key = stored[keyRange];
@@ -73,19 +103,19 @@ internal sealed class HistoryReading
         }
 
         var type = isTombstone ? KeyEventType.Delete : KeyEventType.Put;
-        return new KeyEvent(type, revision, pair[keyRange], pair, _withPrevious ? PreviousOf(key, revision) : null);
+        return new KeyEvent(type, revision, pair[keyRange], pair, previous);
     }
 
     /// <summary>The live version before an event. For an event at the compacted revision, it is removed already or will be soon.</summary>
     private ItemRevision? PreviousOf(ReadOnlySpan<byte> key, ItemRevision revision)
     {
-        if (revision.Main <= _version.Compacted)
+        if (revision.Main <= version.Compacted)
             return null;
-        var found = IndexSearch.TryFind(_slabs, _version.Root, key, out var newest);
+        var found = IndexSearch.TryFind(slabs, version.Root, key, out var newest);
         Check.That(found, "the index knows every key with an event above the compacted revision");
         var record = RecordAt(newest, revision);
         _reached[newest] = record;
-        return IndexSearch.VersionBefore(_slabs, in _slabs.Records[record]);
+        return IndexSearch.VersionBefore(slabs, in slabs.Records[record]);
     }
 
     /// <summary>
@@ -95,15 +125,15 @@ internal sealed class HistoryReading
     private uint RecordAt(uint newest, ItemRevision revision)
     {
         if (_reached.TryGetValue(newest, out var record))
-            record = _slabs.Records[record].Next;
+            record = slabs.Records[record].Next;
         else
             record = newest;
         while (record != 0)
         {
-            ref var version = ref _slabs.Records[record];
-            if (version.Main == revision.Main.Value && version.Sub == revision.Sub)
+            ref var change = ref slabs.Records[record];
+            if (change.Main == revision.Main.Value && change.Sub == revision.Sub)
                 return record;
-            record = version.Previous;
+            record = change.Previous;
         }
 
         Check.Broken("the index knows every event above the compacted revision");

@@ -75,16 +75,16 @@ public sealed class MvccView : MvccReader, IDisposable
     public void StayInMemory() => _reads.StayInMemory();
 
     /// <summary>
-    /// Appends the events of [from, to] in revision order to <paramref name="events"/>, until one of the limits is reached. It
+    /// Appends the events of some keys in [from, to] in revision order to <paramref name="events"/>, until one of the limits is reached. It
     /// reads only whole revisions, and at least one. Returns the first revision that was not read (to + 1 after the last one).
     /// <paramref name="from"/> must not be below <see cref="MvccReader.Compacted"/>, and <paramref name="to"/> not above
     /// <see cref="MvccReader.Current"/>.
     /// </summary>
-    public Revision ReadEvents(Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
+    public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
     {
         Check.That(from >= Compacted && to <= Current, "history is read between the compacted and the current revision");
-        var reading = new HistoryReading(_slabs, Version, _store, withPrevious);
-        return reading.Read(from, to, revisionsMax, bytesMax, events);
+        var reading = new HistoryReading(_slabs, Version, _store, revisionsMax, bytesMax, withPrevious);
+        return reading.Read(keys, from, to, events);
     }
 
     /// <summary>Starts etcd's hash of the key space at a revision in [Compacted, Current]; zero means the current revision.</summary>

@@ -58,7 +58,7 @@ public sealed class CompactionTests
         using (var view = _store.OpenView())
         {
             var events = new List<KeyEvent>();
-            view.ReadEvents(new Revision(3), new Revision(3), 10, 1000, withPrevious: true, events);
+            view.ReadEvents(WantedKeys.All, new Revision(3), new Revision(3), 10, 1000, withPrevious: true, events);
             var deleted = events.Should().ContainSingle().Which;
             deleted.Type.Should().Be(KeyEventType.Delete);
             // W11: the version before it is compacted, so there is no prev_kv.

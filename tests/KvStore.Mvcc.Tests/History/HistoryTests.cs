@@ -15,6 +15,7 @@ public sealed class HistoryTests
     [InlineData(3, 4)]
     [InlineData(4, 40)]
     [InlineData(5, 1)]
+    [InlineData(6, 400)]
     public void ReadEvents_AnyPortions_GiveEveryEventOnceInOrder(ulong seed, int keys)
     {
         var script = new StoreScript(seed, keys);
@@ -31,17 +32,33 @@ public sealed class HistoryTests
         }
     }
 
+    /// <summary>Single keys, ranges, and ranges without an end, which may overlap.</summary>
+    private static List<(byte[] From, byte[]? To)> SomeRanges(StoreScript script)
+    {
+        var keys = script.Model.History(1, script.Model.Current).Select(static v => v.Key).Append([1]).ToArray();
+        return [.. Enumerable.Range(0, 1 + script.Prng.Below(4)).Select(_ =>
+        {
+            var (from, to) = (keys[script.Prng.Below(keys.Length)], keys[script.Prng.Below(keys.Length)]);
+            return (from, script.Prng.Chance(1, 6) ? null : Order(from, to) < 0 ? to : (byte[]?)[.. from, 0]);
+        })];
+    }
+
+    private static int Order(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right);
+
     private static void Compare(StoreScript script, MvccView view, long from, long to)
     {
         var compacted = view.Compacted.Value;
         var survivors = script.Model.Survivors(compacted);
-        var expected = script.Model.History(from, to).Where(v => v.Main > compacted || survivors.Contains(v)).ToList();
+        var ranges = script.Prng.Chance(1, 3) ? [([], null)] : SomeRanges(script);
+        var expected = script.Model.History(from, to).Where(v => v.Main > compacted || survivors.Contains(v))
+            .Where(v => ranges.Exists(range => Order(range.From, v.Key) <= 0 && (range.To is null || Order(v.Key, range.To) < 0))).ToList();
         var events = new List<KeyEvent>();
         for (var next = from; next <= to;)
         {
             var revisionsMax = 1 + script.Prng.Below(4);
             var portion = new List<KeyEvent>();
-            var read = view.ReadEvents(new Revision(next), new Revision(to), revisionsMax, script.Prng.Below(200), withPrevious: true, portion);
+            var read = view.ReadEvents(
+                new WantedKeys(ranges), new Revision(next), new Revision(to), revisionsMax, script.Prng.Below(200), withPrevious: true, portion);
             portion.Select(e => e.Revision.Main).Distinct().Count().Should().BeInRange(0, revisionsMax);
             Assert.All(portion, e => e.Revision.Main.Value.Should().BeInRange(next, read.Value - 1));
             read.Value.Should().BeGreaterThan(next);

@@ -20,6 +20,8 @@ internal sealed class ModelStore : IWatchHistory
 
     public int OpenViews { get; private set; }
 
+    public int RevisionsRead { get; private set; }
+
     public CommittedBatch Commit(params ReadOnlySpan<Change[]> transactions)
     {
         var before = Current;
@@ -78,7 +80,7 @@ internal sealed class ModelStore : IWatchHistory
 
         public Revision Compacted => store.Compacted;
 
-        public Revision ReadEvents(Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
+        public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
         {
             (from >= store.Compacted && from <= to && to <= store.Current).Should().BeTrue();
             var next = from;
@@ -88,10 +90,13 @@ internal sealed class ModelStore : IWatchHistory
                 foreach (var item in store.Items.Where(item => item.Revision.Main == next))
                 {
                     store._removed.Should().NotContain(item.Revision);
-                    events.Add(item.ToEvent(withPrevious && item.Previous is { } previous && !store._removed.Contains(previous.Revision)));
-                    bytes += events[^1].KeyValue.Length;
+                    var change = item.ToEvent(withPrevious && item.Previous is { } previous && !store._removed.Contains(previous.Revision));
+                    if (keys.Contains(change.Key.Span))
+                        events.Add(change);
+                    bytes += change.KeyValue.Length;
                 }
 
+                store.RevisionsRead++;
                 next = next.Next;
             }
 

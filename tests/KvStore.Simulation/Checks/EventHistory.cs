@@ -45,7 +45,7 @@ public sealed class EventHistory(SimulatedWorld world)
 
         _read.Clear();
         for (var next = from; next <= view.Current;)
-            next = view.ReadEvents(next, view.Current, 1000, 1 << 20, withPrevious: false, _read);
+            next = view.ReadEvents(WantedKeys.All, next, view.Current, 1000, 1 << 20, withPrevious: false, _read);
         foreach (var happened in _read)
             Add(happened);
         Known = view.Current;

@@ -5,15 +5,21 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The watchers that are behind, because they started in the past or their stream had no credit when an event came. They read
-/// missing events from the store in small steps, one step per batch of messages, so that live events never wait long. Each step
-/// starts at the next watcher in turn; other watchers that need the same revisions share the read.
+/// missing events from the store in small steps, one step per batch of messages, so that live events never wait long.
+/// A step starts at the watcher that is furthest behind, and the others join it when it reaches them. So the history is read once,
+/// however many watchers resume at different revisions.
 /// </summary>
 internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, WatchLaneOptions options)
 {
-    private readonly Queue<WatchStream> _ready = new();
+    /// <summary>One step in this many starts at the watcher that has least to catch up, so that it does not wait for a long history of others.</summary>
+    private const int StepsPerShortcut = 8;
+
+    private readonly SortedSet<WatchStream> _ready = new(Comparer<WatchStream>.Create(static (left, right) => left.Place!.Value.CompareTo(right.Place!.Value)));
     private readonly List<WatchStream> _visited = [];
     private readonly List<WatcherState> _slice = [];
     private readonly List<KeyEvent> _events = [];
+    private long _turns;
+    private long _steps;
 
     public int Count { get; private set; }
 
@@ -31,25 +37,24 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     {
         if (watcher.IsSynced)
             watcher.Range.RemoveSynced(watcher);
-        watcher.Next = next;
-        watcher.Stream.Unsynced.AddLast(watcher.UnsyncedNode);
-        Count++;
+        Insert(watcher, next);
+        Requeue(watcher.Stream);
         Wake(watcher.Stream);
     }
 
     public void Remove(WatcherState watcher)
     {
-        watcher.Stream.Unsynced.Remove(watcher.UnsyncedNode);
+        var wasUnsynced = watcher.Stream.Unsynced.Remove(watcher);
+        Check.That(wasUnsynced, "an unsynced watcher is in the set of its stream");
         Count--;
+        Requeue(watcher.Stream);
     }
 
     /// <summary>Call this when a stream gets credit, or gets unsynced watchers while it has credit.</summary>
     public void Wake(WatchStream stream)
     {
-        if (stream.IsQueued || stream.Unsynced.Count == 0 || !stream.TryGetCredit())
-            return;
-        stream.IsQueued = true;
-        _ready.Enqueue(stream);
+        if (stream.Place is null && stream.Unsynced.Count > 0 && stream.TryGetCredit())
+            Enqueue(stream);
     }
 
     /// <summary>
@@ -70,34 +75,69 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
         _slice.Clear();
     }
 
-    /// <summary>
-    /// Selects the watchers of a step. The first watcher of the first stream defines its start; watchers that need earlier events wait for a later step.
-    /// </summary>
+    private void Insert(WatcherState watcher, Revision next)
+    {
+        watcher.Next = next;
+        watcher.Place = new CatchUpPlace(next, ++_turns);
+        watcher.Stream.Unsynced.Add(watcher);
+        Count++;
+    }
+
+    private void Enqueue(WatchStream stream)
+    {
+        stream.Place = stream.Unsynced.Min!.Place;
+        _ready.Add(stream);
+    }
+
+    private void Dequeue(WatchStream stream)
+    {
+        _ready.Remove(stream);
+        stream.Place = null;
+    }
+
+    /// <summary>Call this when the unsynced watchers of a stream have changed.</summary>
+    private void Requeue(WatchStream stream)
+    {
+        if (stream.Place is null || stream.Place == stream.Unsynced.Min?.Place)
+            return;
+        Dequeue(stream);
+        if (stream.Unsynced.Count > 0)
+            Enqueue(stream);
+    }
+
+    /// <summary>Selects the watchers of a step. The first one defines its start, and the others need revisions that the step may reach.</summary>
     private void Select(Revision compacted, List<WatcherState> overtaken)
     {
-        while (_slice.Count < options.SliceWatchersMax && _ready.TryDequeue(out var stream))
+        var isShortcut = ++_steps % StepsPerShortcut == 0;
+        while (_slice.Count < options.SliceWatchersMax && (isShortcut ? _ready.Max : _ready.Min) is { } stream)
         {
-            stream.IsQueued = false;
+            if (_slice.Count > 0 && !MayJoin(isShortcut ? stream.Unsynced.Max! : stream.Unsynced.Min!))
+                return;
+            Dequeue(stream);
             if (!stream.TryGetCredit())
                 continue;
             _visited.Add(stream);
-            foreach (var watcher in stream.Unsynced)
+            foreach (var watcher in isShortcut ? stream.Unsynced.Reverse() : stream.Unsynced)
             {
-                if (_slice.Count == options.SliceWatchersMax)
-                    break;
                 if (watcher.Next < compacted)
                     overtaken.Add(watcher);
-                else if (_slice.Count == 0 || watcher.Next >= _slice[0].Next)
+                else if (_slice.Count == 0 || MayJoin(watcher))
                     _slice.Add(watcher);
+                else
+                    break;
             }
         }
     }
 
+    private bool MayJoin(WatcherState watcher) =>
+        _slice.Count < options.SliceWatchersMax && watcher.Next >= _slice[0].Next && watcher.Next.Value - _slice[0].Next.Value < options.SliceRevisionsMax;
+
     private void Advance(PassHistory past, Revision upTo)
     {
         var withPrevious = _slice.Exists(static watcher => watcher.WantsPrevious);
+        var keys = new WantedKeys(_slice.ConvertAll(static watcher => watcher.Range.Range.Bounds));
         var next = past.View.ReadEvents(
-            _slice[0].Next, upTo, options.SliceRevisionsMax, options.SliceBytesMax, withPrevious, _events);
+            keys, _slice[0].Next, upTo, options.SliceRevisionsMax, options.SliceBytesMax, withPrevious, _events);
         Check.That(next > _slice[0].Next && next <= upTo.Next, "a read of the history returns at least one revision and none after the last requested one");
         var events = _events.ToArray();
         _events.Clear();
@@ -137,16 +177,20 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
             next = unsent;
         if (next == watcher.Next)
             return;
-        watcher.Next = next;
         Remove(watcher);
-        if (watcher.Next > upTo)
+        if (next <= upTo)
         {
-            watcher.Range.AddSynced(watcher);
+            Insert(watcher, next);
             return;
         }
 
-        // Move the watcher to the end of the list, so that one watcher with many missing events does not use up all the credit of its stream.
-        watcher.Stream.Unsynced.AddLast(watcher.UnsyncedNode);
-        Count++;
+        watcher.Next = next;
+        watcher.Range.AddSynced(watcher);
     }
+}
+
+/// <summary>The order in which watchers catch up: by their cursors. At the same cursor, the one that has waited longest comes first.</summary>
+internal readonly record struct CatchUpPlace(Revision Next, long Turn) : IComparable<CatchUpPlace>
+{
+    public int CompareTo(CatchUpPlace other) => (Next.Value, Turn).CompareTo((other.Next.Value, other.Turn));
 }

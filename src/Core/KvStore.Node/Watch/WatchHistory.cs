@@ -24,11 +24,11 @@ public interface IWatchHistoryView : IDisposable
     Revision Compacted { get; }
 
     /// <summary>
-    /// Appends the events of [from, to] in order, only whole revisions, until one of the limits is reached. Returns the first
+    /// Appends the events of some keys in [from, to] in order, only whole revisions, until one of the limits is reached. Returns the first
     /// revision that was not read. <paramref name="from"/> must not be below <see cref="Compacted"/>, and <paramref name="to"/> not
     /// above <see cref="Current"/>.
     /// </summary>
-    Revision ReadEvents(Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events);
+    Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events);
 
     /// <summary>Appends the stored KeyValue of a change. If compaction has removed it, returns false and appends nothing.</summary>
     bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
@@ -54,8 +54,8 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
 
         public Revision Compacted => view.Compacted;
 
-        public Revision ReadEvents(Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events) =>
-            view.ReadEvents(from, to, revisionsMax, bytesMax, withPrevious, events);
+        public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events) =>
+            view.ReadEvents(keys, from, to, revisionsMax, bytesMax, withPrevious, events);
 
         public bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination) => view.TryCopyKeyValue(revision, destination);
 

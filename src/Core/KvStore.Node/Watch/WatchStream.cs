@@ -11,6 +11,8 @@ namespace KvStore.Node;
 internal sealed class WatchStream(
     WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, HeldEvents held, WatchLaneOptions options)
 {
+    private static readonly Comparer<WatcherState> ByPlace = Comparer<WatcherState>.Create(static (left, right) => left.Place.CompareTo(right.Place));
+
     // Each run, with the value of BytesWritten after its frame.
     private readonly Queue<(HeldRun Run, long End)> _runs = new();
     private int _pastRuns;
@@ -27,7 +29,8 @@ internal sealed class WatchStream(
 
     public Dictionary<long, WatcherState> Watchers { get; } = [];
 
-    public LinkedList<WatcherState> Unsynced { get; } = [];
+    /// <summary>The watcher that is furthest behind comes first.</summary>
+    public SortedSet<WatcherState> Unsynced { get; } = new(ByPlace);
 
     /// <summary>Includes sent frames whose credit the sink still keeps.</summary>
     public int FramesInFlight => _framesInFlight;
@@ -44,8 +47,8 @@ internal sealed class WatchStream(
     /// <summary>True if the stream has ended.</summary>
     public bool IsOver { get; private set; }
 
-    /// <summary>True if the stream is in the lane's queue of streams that can catch up.</summary>
-    public bool IsQueued { get; set; }
+    /// <summary>The place among the streams that can catch up, which is that of its first unsynced watcher. Null if it is not among them.</summary>
+    public CatchUpPlace? Place { get; set; }
 
     /// <summary>True if the client requested progress and has no answer yet.</summary>
     public bool ProgressRequested { get; set; }

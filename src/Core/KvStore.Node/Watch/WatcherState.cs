@@ -4,7 +4,7 @@ namespace KvStore.Node;
 
 /// <summary>
 /// One watcher. A synced watcher is in the list of its range, and has been sent all events up to the lane's revision. An unsynced
-/// watcher is in the list of its stream, and has been sent all events below <see cref="Next"/>. If the client does not read, this
+/// watcher is in the set of its stream, and has been sent all events below <see cref="Next"/>. If the client does not read, this
 /// cursor is all that the watcher needs.
 /// </summary>
 internal sealed class WatcherState
@@ -17,7 +17,6 @@ internal sealed class WatcherState
         WantsPrevious = request.WantsPrevious;
         WantsProgress = request.WantsProgress;
         MayFragment = request.MayFragment;
-        UnsyncedNode = new LinkedListNode<WatcherState>(this);
     }
 
     public long Id { get; }
@@ -47,8 +46,8 @@ internal sealed class WatcherState
     /// <summary>The position in the range's list; -1 while the watcher is unsynced.</summary>
     public int SyncedPosition { get; set; } = -1;
 
-    /// <summary>The node in the stream's list while the watcher is unsynced.</summary>
-    public LinkedListNode<WatcherState> UnsyncedNode { get; }
+    /// <summary>The place in the stream's set while the watcher is unsynced.</summary>
+    public CatchUpPlace Place { get; set; }
 
     public bool IsSynced => SyncedPosition >= 0;
 }

@@ -1,0 +1,87 @@
+using KvStore.Primitives;
+
+namespace KvStore.Mvcc;
+
+/// <summary>
+/// Finds the changes of some keys between two revisions in the index, so that the values of other keys need not be read. It visits every wanted
+/// key, and gives up if they are many or busy: a scan of the history is then cheaper. Allowed on any thread that holds the version of the root.
+/// </summary>
+internal sealed class ChangeSearch
+{
+    /// <summary>A visit of a key costs less than a tenth of reading a revision from the store.</summary>
+    private const int KeysPerRevision = 16;
+
+    /// <summary>A revision may have many changes, so a search of a few keys is worth trying for any history.</summary>
+    private const int KeysMin = 1 << 10;
+
+    /// <summary>A few milliseconds, for which live events wait.</summary>
+    private const int KeysMax = 1 << 16;
+
+    /// <summary>Each read searches again, and returns at most a few hundred changes.</summary>
+    private const int ChangesMax = 1 << 12;
+
+    private readonly IndexSlabs _slabs;
+    private readonly long _from;
+    private readonly List<(ItemRevision Revision, uint Record)> _changes = [];
+    private long _keysLeft;
+
+    private ChangeSearch(IndexSlabs slabs, long from, long keysMax) => (_slabs, _from, _keysLeft) = (slabs, from, keysMax);
+
+    /// <summary>The changes from a revision on, in their order, or null if the search gave up.</summary>
+    public static List<(ItemRevision Revision, uint Record)>? Find(IndexSlabs slabs, IndexVersion version, WantedKeys keys, Revision from)
+    {
+        // Which changes of the compacted revision are left depends on the sweep, and only the store knows.
+        if (from <= version.Compacted)
+            return null;
+        var keysMax = Math.Clamp(Math.Min(version.Current.Value - from.Value, KeysMax) * KeysPerRevision, KeysMin, KeysMax);
+        long live = 0;
+        for (var range = 0; range < keys.Count; range++)
+            live += IndexSearch.Count(slabs, version.Root, keys[range], IndexSearch.Latest);
+        if (live > keysMax)
+            return null;
+
+        var search = new ChangeSearch(slabs, from.Value, keysMax);
+        for (var range = 0; range < keys.Count; range++)
+        {
+            if (!search.TryVisit(version.Root.Node, version.Root.Height, keys[range]))
+                return null;
+        }
+
+        search._changes.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
+        return search._changes;
+    }
+
+    private bool TryVisit(uint node, int height, in KeyBounds range)
+    {
+        if (height == 0)
+            return TryVisit(in _slabs.Leaves[node].Slots, range);
+        ref var children = ref _slabs.Inners[node].Slots;
+        var last = range.IsUnbounded ? children.Count - 1 : children.ChildSlot(range.End, _slabs.Keys);
+        for (var slot = children.ChildSlot(range.Key, _slabs.Keys); slot <= last; slot++)
+        {
+            if (!TryVisit(children.Targets[slot], height - 1, range))
+                return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Deleted keys count too, until a sweep has removed them.</summary>
+    private bool TryVisit(in Slots leaf, in KeyBounds range)
+    {
+        var end = range.IsUnbounded ? leaf.Count : leaf.LowerBound(range.End, _slabs.Keys, out _);
+        for (var slot = leaf.LowerBound(range.Key, _slabs.Keys, out _); slot < end; slot++)
+        {
+            if (--_keysLeft < 0)
+                return false;
+            for (var record = leaf.Targets[slot]; record != 0 && _slabs.Records[record].Main >= _from; record = _slabs.Records[record].Previous)
+            {
+                if (_changes.Count == ChangesMax)
+                    return false;
+                _changes.Add((MvccReader.MetaOf(in _slabs.Records[record]).Modified, record));
+            }
+        }
+
+        return true;
+    }
+}
