@@ -42,7 +42,8 @@ public sealed class EtcdServices : IDisposable
         var obstacles = new WriteObstacles(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
-        PeerCalls = new PeerCalls(leader, leases, new CorruptionCheck(node, nodeCalls, peers, options), promotion, progress);
+        Corruption = new CorruptionCheck(node, nodeCalls, peers, measures.HashOfRevision, options);
+        PeerCalls = new PeerCalls(leader, leases, Corruption, promotion, progress);
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security);
         var kv = new KvService(node, nodeCalls, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, measures, options);
@@ -80,6 +81,8 @@ public sealed class EtcdServices : IDisposable
 
     /// <summary>Answers the calls of other members, which the peer transport passes on.</summary>
     public PeerCalls PeerCalls { get; }
+
+    public CorruptionCheck Corruption { get; }
 
     public HealthEndpoint HealthEndpoint { get; }
 

@@ -23,7 +23,8 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _host.Member.Status = _host.Member.Status with { Members = [self, self with { Id = Other }, self with { Id = Third }] };
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
-        _check = new CorruptionCheck(_host.Member, _host.Services.Calls, _host.Peers, new ApiOptions { Time = TimeProvider.System }) { OnCorrupt = _told.Add };
+        _check = _host.Services.Corruption;
+        _check.OnCorrupt = _told.Add;
     }
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
@@ -35,6 +36,16 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().BeEmpty();
         (await _check.IsSoundAsync(default)).Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task Check_ThatFindsNothing_SaysWhomItCompared()
+    {
+        var runs = new List<CorruptionCheckRun>();
+        _check.OnChecked = runs.Add;
+        Answer(other: _own.Hash, third: null);
+        await _check.CheckAsync(atCompaction: false, default);
+        runs.Select(static run => (run.Revision.Value, run.PeersChecked, run.PeersSkipped)).Should().Equal((_own.HashRevision, 1, 1));
     }
 
     [Fact]

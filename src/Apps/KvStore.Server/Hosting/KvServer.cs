@@ -219,7 +219,7 @@ internal sealed class KvServer : IAsyncDisposable
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
         _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _memory, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
         await _clientListeners.ShowMetricsAsync(_probes).ConfigureAwait(false);
-        var maintenance = new PeriodicMaintenance(_node, _services, peers, _apiOptions, _options.Maintenance, _logger);
+        var maintenance = new PeriodicMaintenance(_node, _services, _apiOptions, _options.Maintenance, _logger);
         // The initial check would stop a member that the comparison is about to repair.
         if (!isUncompared)
             await maintenance.CheckAsync(stop).ConfigureAwait(false);

@@ -6,17 +6,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>Runs automatic compaction and compares the members' data.</summary>
-internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, IPeerCalls peers, ApiOptions options, MaintenanceSettings settings, ILogger logger)
+internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, ApiOptions options, MaintenanceSettings settings, ILogger logger)
 {
-    private readonly CorruptionCheck _check = new(node, services.Calls, peers, options)
-    {
-        OnCorrupt = corrupt => logger.Fail(
-            null,
-            corrupt.IsNone
-                ? "members have different data and no majority agrees; raised the CORRUPT alarm"
-                : "found a member with different data; raised the CORRUPT alarm",
-            ("member", corrupt.ToString())),
-    };
+    private readonly CorruptionCheck _check = services.Corruption;
 
     /// <summary>Compares the data before the member serves clients (--feature-gates=InitialCorruptCheck=true).</summary>
     public async Task CheckAsync(CancellationToken stopping)
@@ -32,6 +24,7 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, I
     /// <summary>Starts the loops, which run until <paramref name="stopping"/> is cancelled.</summary>
     public void Start(CancellationToken stopping)
     {
+        (_check.OnCorrupt, _check.OnChecked) = (LogCorrupt, LogChecked);
         if (settings.RetainedTime > TimeSpan.Zero)
             Keep("automatic compaction", Compaction(CompactionLog.ByTime(logger, settings.RetainedTime)).RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping));
         if (settings.RetainedRevisions > 0)
@@ -40,6 +33,27 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, I
             Keep("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
             Keep("the corruption check of compactions", _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping));
+    }
+
+    private void LogCorrupt(MemberId corrupt) => logger.Fail(
+        null,
+        corrupt.IsNone
+            ? "members have different data and no majority agrees; raised the CORRUPT alarm"
+            : "found a member with different data; raised the CORRUPT alarm",
+        ("member", corrupt.ToString()));
+
+    /// <summary>With etcd's lines.</summary>
+    private void LogChecked(CorruptionCheckRun run)
+    {
+        if (run.Revision == Revision.Zero)
+        {
+            logger.Warn("skipped a corruption check: this member could not confirm that it leads, or could not hash its data");
+            return;
+        }
+
+        logger.Info(
+            run.IsOfCompaction ? "finished compaction hash check" : "finished peer corruption check",
+            ("revision", run.Revision.Value), ("number-of-peers-checked", run.PeersChecked), ("number-of-peers-skipped", run.PeersSkipped), ("took", run.Took));
     }
 
     private AutoCompaction Compaction(Action<Revision, TimeSpan> onCompacted) => new(node, services.Calls, options) { OnCompacted = onCompacted };

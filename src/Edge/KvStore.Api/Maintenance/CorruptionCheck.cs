@@ -12,7 +12,7 @@ namespace KvStore.Api;
 /// the start, a member with different data does not serve. Later, the leader raises the CORRUPT alarm for a member that differs from a
 /// majority. The cluster then refuses writes, and that member also reads, until an operator clears the alarm (C15).
 /// </summary>
-public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls peers, ApiOptions options)
+public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls peers, Histogram hashTimes, ApiOptions options)
 {
     internal const string Method = "hashkv";
 
@@ -28,7 +28,10 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
     private Revision _checkedCompaction;
 
     /// <summary>Called for each member that an alarm is raised for; with none if members differ and no majority agrees.</summary>
-    public Action<MemberId>? OnCorrupt { get; init; }
+    public Action<MemberId>? OnCorrupt { get; set; }
+
+    /// <summary>Called after each comparison of the leader, whatever it has found.</summary>
+    public Action<CorruptionCheckRun>? OnChecked { get; set; }
 
     /// <summary>
     /// Whether this member may serve. False if another member has different data at the same revision, unless a majority agrees with
@@ -72,13 +75,21 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
     /// <summary>Compares once, and raises the alarm for members that differ.</summary>
     internal async Task CheckAsync(bool atCompaction, CancellationToken stopping)
     {
+        var started = options.Time.GetTimestamp();
+        var (revision, peersChecked) = await CompareAsync(atCompaction, stopping).ConfigureAwait(false);
+        var peersSkipped = Math.Max(node.Status.Members.Count - 1 - peersChecked, 0);
+        OnChecked?.Invoke(new CorruptionCheckRun(atCompaction, revision, peersChecked, peersSkipped, options.Time.GetElapsedTime(started)));
+    }
+
+    private async Task<(Revision At, int Peers)> CompareAsync(bool atCompaction, CancellationToken stopping)
+    {
         // Confirms that this member still leads. An old leader would compare outdated data.
         if ((await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error is not null)
-            return;
+            return default;
         var started = options.Time.GetTimestamp();
         var own = await OwnAsync(atCompaction ? Compacted() : Revision.Zero, stopping).ConfigureAwait(false);
         if (own is null)
-            return;
+            return default;
         var took = options.Time.GetElapsedTime(started);
         var others = await OthersAsync(own, took, stopping).ConfigureAwait(false);
         // A member that was only a moment behind may now decide who is right.
@@ -87,12 +98,12 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
         var different = Different(node.Status, own, others);
         foreach (var corrupt in different)
             await RaiseAsync(corrupt).ConfigureAwait(false);
+        var compared = others.Count(other => other.Hash.CompactRevision == own.CompactRevision);
         // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
-        if (different is [{ IsNone: true }])
-            return;
-        // Counts as done only if another member could be compared, or if there is none.
-        if (atCompaction && (others.Any(other => other.Hash.CompactRevision == own.CompactRevision) || node.Status.Members.Count == 1))
+        // It counts as done only if another member could be compared, or if there is none.
+        if (atCompaction && different is not [{ IsNone: true }] && (compared > 0 || node.Status.Members.Count == 1))
             _checkedCompaction = new Revision(own.HashRevision);
+        return (new Revision(own.HashRevision), compared);
     }
 
     /// <summary>
@@ -114,11 +125,20 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
 
     /// <summary>Answers another member with the hash at the requested revision.</summary>
     internal ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
-        calls.AskUnlessCanceledAsync(new NodeRequest.HashKv(new Revision(HashKVRequest.Parser.ParseFrom(request.Span).Revision)), cancellationToken);
+        HashAsync(new Revision(HashKVRequest.Parser.ParseFrom(request.Span).Revision), cancellationToken);
+
+    private async ValueTask<Reply> HashAsync(Revision at, CancellationToken cancellationToken)
+    {
+        var started = options.Time.GetTimestamp();
+        var reply = await calls.AskUnlessCanceledAsync(new NodeRequest.HashKv(at), cancellationToken).ConfigureAwait(false);
+        if (reply.Error is null)
+            hashTimes.Observe(options.Time.GetElapsedTime(started));
+        return reply;
+    }
 
     private async Task<HashKVResponse?> OwnAsync(Revision at, CancellationToken stopping)
     {
-        var reply = await calls.AskAsync(call: null, new NodeRequest.HashKv(at)).AsTask().WaitAsync(stopping).ConfigureAwait(false);
+        var reply = await HashAsync(at, stopping).AsTask().WaitAsync(stopping).ConfigureAwait(false);
         return reply.Error is null ? HashKVResponse.Parser.ParseFrom(reply.Body.Span) : null;
     }
 
@@ -161,3 +181,11 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, IPeerCalls pe
         return view.Compacted;
     }
 }
+
+/// <summary>One comparison of the members' data.</summary>
+/// <param name="IsOfCompaction">It compared the state at the last compaction.</param>
+/// <param name="Revision">The compared revision; zero if the leader could not hash its own data.</param>
+/// <param name="PeersChecked">The other members whose hash was compared.</param>
+/// <param name="PeersSkipped">The other members that did not answer, were behind, or had compacted further.</param>
+/// <param name="Took">From the start to the last answer.</param>
+public sealed record CorruptionCheckRun(bool IsOfCompaction, Revision Revision, int PeersChecked, int PeersSkipped, TimeSpan Took);
