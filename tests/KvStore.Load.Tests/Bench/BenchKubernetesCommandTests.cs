@@ -45,10 +45,10 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await ShouldBeEmptyAsync();
     }
 
-    // SIGTERM takes the same way as Ctrl-C, which the tests' children may ignore. The first call of each kind belongs to the fill or to the load.
+    // SIGTERM takes the same way as Ctrl-C, which the tests' children may ignore. The first grant belongs to the fill, and the first compaction to the load.
     [Theory]
     [InlineData("LeaseGrant")]
-    [InlineData("RangeStream")]
+    [InlineData("Compact")]
     public async Task Run_ThatIsInterrupted_CleansUp_AndLeavesOtherKeys(string interruptedAt)
     {
         await CtlAsync("put", "other", "kept");

@@ -110,6 +110,7 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         result.Reasons.Should().ContainMatch("99 % of the writes took up to * ms; the limit is 100 ms");
     }
 
+    // The first refusal is a reset stream, as etcd 3.5 sometimes sends it.
     [Fact]
     public async Task StoreWithoutRangeStream_IsListedInPagesAtOneRevision()
     {
@@ -122,7 +123,9 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
                 {
                     if (method == "Range" && RangeRequest.Parser.ParseFrom(request) is { Limit: > 0 } page && Is(page.Key, "events/"))
                         pages.Enqueue(page);
-                    return method == "RangeStream" ? throw new GrpcException(StatusCode.Unimplemented, "unknown method") : Task.FromResult<byte[]?>(null);
+                    return method == "RangeStream"
+                        ? throw (IsFirstFault() ? new GrpcException(StatusCode.Unavailable, "reset") : new GrpcException(StatusCode.Unimplemented, "unknown method"))
+                        : Task.FromResult<byte[]?>(null);
                 },
             },
             Small with { Events = 10_000 });

@@ -52,6 +52,7 @@ public sealed class KubernetesRun
     public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
     {
         await _objects.FillAsync(cancellationToken).ConfigureAwait(false);
+        await Task.WhenAll(_servers.Select(server => server.Lister.PrepareAsync(_resources.Leases, cancellationToken))).ConfigureAwait(false);
         var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
         using var watching = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var watches = Task.WhenAll(Watches.Select(watch => watch.RunAsync(filled, watching.Token)));

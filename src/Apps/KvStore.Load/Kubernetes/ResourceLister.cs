@@ -18,6 +18,25 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
 
     public bool UsesPages => _usesPages;
 
+    /// <summary>
+    /// Connects, and finds out whether the member knows RangeStream. With TLS, etcd 3.5 may reset the stream of an unknown method instead of answering, if it
+    /// refuses the method before the request's body has come. So the question is asked before the load, as one write, and repeated.
+    /// </summary>
+    public async Task PrepareAsync(KubernetesResource resource, CancellationToken cancellationToken)
+    {
+        var noKey = new RangeRequest { Key = resource.Prefix }.ToByteArray();
+        var repeated = _options with { Timeout = ServerLink.CallLimit, Repeat = RepeatRule.IfUnavailable };
+        try
+        {
+            await plan.ListChannels[link.Member].UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken).ConfigureAwait(false);
+        }
+        catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
+        {
+            // If another error lasts, the lists report it.
+            _usesPages = failed.Code == StatusCode.Unimplemented;
+        }
+    }
+
     public async Task ListAsync(KubernetesResource resource, Action<EncodedPair> onPair, CancellationToken cancellationToken)
     {
         var member = link.Member;
