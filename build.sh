@@ -40,6 +40,7 @@ usage() {
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
                                 `bench archive` measures what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
                                 `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
+                                `bench kubernetes` finds the most nodes that KvStore and etcd carry, in about an hour (`--period 10 --steps 1`: ten minutes)
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
 ./build.sh package              make a release in artifacts/: archive, Debian package, image, Helm chart, NuGet packages, bill of materials
 ./build.sh package arm64        on x64 Debian, make the archive, Debian package and image for arm64 in artifacts/arm64;

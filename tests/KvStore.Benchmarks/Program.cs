@@ -14,6 +14,7 @@ try
         ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts).ConfigureAwait(false),
         ["--server", var server, "client"] => await ClientRun.RunAsync(server).ConfigureAwait(false),
         ["--server", var server, "limits", .. var rest] => await LimitsRun.RunAsync(server, rest).ConfigureAwait(false),
+        ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(KubernetesOptions.Parse(server, rest)).RunAsync().ConfigureAwait(false),
         ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(rest)).RunAsync().ConfigureAwait(false),
         _ => await CompareAsync(BenchmarkOptions.Parse(args)).ConfigureAwait(false),
     };

@@ -138,8 +138,8 @@ internal sealed class MeasuredCluster : IDisposable
         return Stopwatch.GetElapsedTime(started);
     }
 
-    /// <summary>Bytes of all files of the members.</summary>
-    public long DiskBytes() => new DirectoryInfo(Folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
+    /// <summary>Bytes of all files of the members. A member under load may delete a file while they are counted.</summary>
+    public long DiskBytes() => new DirectoryInfo(Folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Exists ? file.Length : 0);
 
     /// <summary>User and system time of all members (fields 14 and 15 of /proc/PID/stat, in clock ticks of 10 ms).</summary>
     public TimeSpan CpuTime()

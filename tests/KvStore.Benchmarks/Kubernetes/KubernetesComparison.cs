@@ -1,0 +1,109 @@
+using System.Runtime.InteropServices;
+using KvStore.Load;
+using KvStore.Testing;
+using static System.FormattableString;
+
+namespace KvStore.Benchmarks;
+
+/// <summary>
+/// Finds the most Kubernetes nodes that KvStore and etcd carry, and prints a line for each trial and then the comparison. The two take turns, because the
+/// machine's speed changes during a run. One run per instance.
+/// </summary>
+internal sealed class KubernetesComparison(KubernetesOptions options)
+{
+    /// <summary>A store takes up to this many times its values and their history on disk, with its log and its free pages.</summary>
+    private const int DiskFactor = 2;
+
+    private static readonly Side[] Sides = [Side.Etcd, Side.Ours];
+
+    private readonly List<KubernetesTrial> _trials = [];
+
+    /// <summary>The exit code: 1 if KvStore gave a wrong answer at any size, and 130 after an interrupt.</summary>
+    public async Task<int> RunAsync()
+    {
+        // A trial that ends in order deletes its gigabytes.
+        using var interrupt = new CancellationTokenSource();
+        using var handler = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal =>
+        {
+            signal.Cancel = !interrupt.IsCancellationRequested;
+            interrupt.Cancel();
+        });
+        try
+        {
+            await CompareAsync(interrupt.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (interrupt.IsCancellationRequested)
+        {
+            return 130;
+        }
+
+        return _trials.Exists(static trial => trial is { Side: Side.Ours, Result.Faults.Examples.Count: > 0 }) ? 1 : 0;
+    }
+
+    private async Task CompareAsync(CancellationToken cancellationToken)
+    {
+        var most = MostThatFits();
+        await PrintHeadAsync(most).ConfigureAwait(false);
+        var searches = Sides.ToDictionary(static side => side, _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps));
+        while (searches.Values.Any(static search => search.Next is not null))
+        {
+            foreach (var side in Sides)
+            {
+                if (searches[side].Next is { } nodes)
+                    searches[side].Note((await TrialAsync(side, nodes, cancellationToken).ConfigureAwait(false)).Passed);
+            }
+        }
+
+        // If etcd passes at no size, the costs are compared at the smallest that it tried.
+        var size = searches[Side.Etcd].LargestPassed ?? searches[Side.Etcd].SmallestFailed!.Value;
+        var etcd = await TrialAsync(Side.Etcd, size, cancellationToken).ConfigureAwait(false);
+        var ours = await TrialAsync(Side.Ours, size, cancellationToken).ConfigureAwait(false);
+        Console.WriteLine();
+        Console.WriteLine(KubernetesReport.Sizes(searches[Side.Ours], searches[Side.Etcd]));
+        if (searches.Values.All(static search => search.LargestPassed is null))
+            Console.WriteLine(KubernetesReport.Percentiles(_trials));
+        Console.WriteLine(KubernetesReport.Costs(ours, etcd));
+    }
+
+    /// <summary>Runs a size once for each side.</summary>
+    private async Task<KubernetesTrial> TrialAsync(Side side, int nodes, CancellationToken cancellationToken)
+    {
+        if (_trials.Find(trial => trial.Side == side && trial.Nodes == nodes) is { } done)
+            return done;
+        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, cancellationToken).ConfigureAwait(false));
+        Console.WriteLine(KubernetesReport.Row(_trials[^1]));
+        return _trials[^1];
+    }
+
+    private int MostThatFits()
+    {
+        var free = new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
+        double Needed(KubernetesModel model) =>
+            KubernetesTrial.Members * DiskFactor * (model.StoredBytes + (model.WrittenBytesPerSecond * (options.WarmUp + options.Duration).TotalSeconds));
+        for (var nodes = options.Most; nodes >= options.Least; nodes--)
+        {
+            if (Needed(KubernetesModel.Of(nodes)) <= free)
+                return nodes;
+        }
+
+        throw new InvalidOperationException(Invariant($"{Path.GetTempPath()} has too little free space for {options.Least:N0} nodes; set TMPDIR to a larger disk"));
+    }
+
+    private async Task PrintHeadAsync(int most)
+    {
+        foreach (var line in Machine.Lines())
+            Console.WriteLine(line);
+        foreach (var program in Sides.Select(options.ProgramOf))
+        {
+            // KvStore first names the etcd that it stands in for.
+            var lines = (await ChildProcess.RunAsync(program, ["--version"]).ConfigureAwait(false)).Output.Split('\n');
+            Console.WriteLine($"{program}: {Array.Find(lines, static line => line.StartsWith("KvStore ", StringComparison.Ordinal)) ?? lines[0]}");
+        }
+
+        Console.WriteLine(Invariant(
+            $"Three members with mutual TLS. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."));
+        if (most < options.Most)
+            Console.WriteLine(Invariant($"The disk has room for {most:N0} nodes."));
+        Console.WriteLine($"\n{KubernetesReport.RowsHead}");
+    }
+}
