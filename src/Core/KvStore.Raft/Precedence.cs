@@ -6,8 +6,8 @@ namespace KvStore.Raft;
 /// <remarks>
 /// A pre-vote does not commit the member that grants it. So two members could grant each other a pre-vote, both stand for election,
 /// and split the vote. To avoid this, the member with the shorter log or the lower id gives way. A member that still has a leader
-/// does not answer a pre-vote request but remembers it. If it then loses the leader too, it answers the request instead of sending
-/// its own. Members of earlier releases do not do this and may split a vote.
+/// does not answer a request for a pre-vote or a vote but remembers it. If it then loses the leader too, it answers the request instead of
+/// sending its own, as if the network had delayed it. Members of earlier releases do not do this and may split a vote.
 /// </remarks>
 internal sealed class Precedence
 {
@@ -23,9 +23,10 @@ internal sealed class Precedence
     /// <summary>The leader sent a message, or the role changed: the remembered request needs no answer any more.</summary>
     public void Forget() => _question = null;
 
+    /// <summary>A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.</summary>
     public void Remember(in RaftMessage question)
     {
-        if (_question is not { } other || Rank(question).CompareTo(Rank(other)) > 0)
+        if (_question is not { } other || (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0)
             _question = question;
     }
 
@@ -47,6 +48,8 @@ internal sealed class Precedence
         _gaveWay = true;
         return true;
     }
+
+    private static bool IsVote(in RaftMessage question) => question.Kind == RaftMessageKind.Vote;
 
     private static (ulong Term, ulong Index, ulong Id) Rank(in RaftMessage question) => (question.LogTerm.Value, question.Index.Value, question.From.Value);
 }

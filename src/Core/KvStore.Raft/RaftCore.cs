@@ -356,7 +356,7 @@ public sealed class RaftCore
     {
         if (!_precedence.TryGiveWay(Log, out var question))
             return false;
-        BecomeFollower(Term, MemberId.None);
+        BecomeFollower(question.Kind == RaftMessageKind.Vote ? question.Term : Term, MemberId.None);
         OnVoteRequest(question);
         return true;
     }
@@ -469,7 +469,7 @@ public sealed class RaftCore
 
         if (message.Kind is RaftMessageKind.Vote or RaftMessageKind.PreVote && !message.Force && LeaderIsAlive())
         {
-            if (message.Kind == RaftMessageKind.PreVote)
+            if (Options.PreVote)
                 _precedence.Remember(message);
             return false;
         }
