@@ -25,6 +25,7 @@ internal sealed class MembershipFaults(NodeRun run)
     private readonly HashSet<MemberId> _removed = [];
     private ulong _added;
     private int _joining;
+    private Instant _lastAsked;
 
     /// <summary>When the last change was asked for, or was seen to be under way: until it has settled, nobody outside can say who the voters are.</summary>
     public Instant LastChange { get; private set; }
@@ -63,7 +64,7 @@ internal sealed class MembershipFaults(NodeRun run)
     /// Nothing is left in the middle: no answer that may still let a process join, no process that is about to, no joint membership, and no member
     /// that runs waits for its promotion.
     /// </summary>
-    public bool IsDone => _joining == 0 && (_asked.Count == 0 || World.Now >= LastChange + AnsweredWithin) && run.Active.All(member => member is { IsUp: true, Node.Status: var status }
+    public bool IsDone => _joining == 0 && (_asked.Count == 0 || World.Now >= _lastAsked + AnsweredWithin) && run.Active.All(member => member is { IsUp: true, Node.Status: var status }
         && status.Members.All(info => info.Stage == MemberStage.Settled && !(info is { IsLearner: true, AutoPromote: true } && info.Id == status.Self)));
 
     /// <summary>Switches off who was removed; from the beginning to the end of a run.</summary>
@@ -126,7 +127,7 @@ internal sealed class MembershipFaults(NodeRun run)
     private void Ask(NodeMember leader, MembershipRequestKind kind, MemberId member, string probe, Action done, MemberId replaces = default)
     {
         var request = new RequestId(World.Chance.NextUInt64() | (1UL << 63));
-        LastChange = World.Now;
+        LastChange = _lastAsked = World.Now;
         World.Note($"{leader.Id} is asked: {kind} {member}");
         World.Sometimes("fault: membership change");
         _asked[request] = () =>

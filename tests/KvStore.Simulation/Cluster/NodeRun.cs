@@ -253,8 +253,8 @@ public sealed class NodeRun
         && _active.TrueForAll(m => m.Node!.Status.AppliedIndex == m.Node.Status.CommitIndex)
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
 
-    /// <summary>True if all members follow one leader, the removed ones are switched off, and no earlier fault will have an effect any more.</summary>
-    private bool HasSettled() => World.Now > _faultsEnd && Leader?.Node!.Status is { } leader
+    /// <summary>True if all members follow one leader, no replacement goes on, the removed ones are switched off, and no earlier fault will have an effect any more.</summary>
+    private bool HasSettled() => World.Now > _faultsEnd && _operator.IsDone && Leader?.Node!.Status is { } leader
         && _active.TrueForAll(m => m.IsUp && m.Node!.Status.Leader == leader.Self && !leader.RemovedMembers.Contains(m.Id));
 
     private string Where() => string.Join(' ', _active.Select(m =>
