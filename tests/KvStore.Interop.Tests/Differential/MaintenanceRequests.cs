@@ -42,9 +42,12 @@ internal sealed class MaintenanceRequests(Prng random)
         _alarm = request.Action == AlarmRequest.Types.AlarmAction.Activate ? answer.Alarms[0].Clone() : null;
     }
 
-    private RandomRequest Activate() => _alarm is { } alarm
-        ? Alarm(AlarmRequest.Types.AlarmAction.Activate, alarm.MemberID, alarm.Alarm)
-        : Alarm(AlarmRequest.Types.AlarmAction.Activate, (ulong)random.Below(4), (AlarmType)random.Below(3));
+    /// <summary>CORRUPT always names another member: one that names none stops our reads, but not etcd's (by design 83).</summary>
+    private RandomRequest Activate()
+    {
+        var (member, type) = _alarm is { } alarm ? (alarm.MemberID, alarm.Alarm) : ((ulong)random.Below(4), (AlarmType)random.Below(3));
+        return Alarm(AlarmRequest.Types.AlarmAction.Activate, type == AlarmType.Corrupt ? Math.Max(member, 1) : member, type);
+    }
 
     /// <summary>Of revisions that were not compacted to (by design 7).</summary>
     private RandomRequest HashKv(long revision, IReadOnlySet<long> compactions)
