@@ -1,0 +1,72 @@
+using KvStore.Platform;
+using KvStore.Simulation;
+
+namespace KvStore.Mvcc.Tests;
+
+/// <summary>The store against the model, while its member crashes or its writes fail.</summary>
+public sealed class MvccStoreCrashTests
+{
+    /// <summary>
+    /// M1, M2, M8, M10: a crash loses a suffix of the writes; what is left is the state of exactly the batch whose consistent index
+    /// is stored, and the sweep goes on from it.
+    /// </summary>
+    [Theory]
+    [MemberData(nameof(MvccStoreModelTests.Seeds), MemberType = typeof(MvccStoreModelTests))]
+    public void Store_CrashedAtRandomPoints_IsAtItsConsistentIndex(ulong seed, int keys)
+    {
+        var script = new StoreScript(seed + 3000, keys);
+        for (var crashes = 0; crashes < 12; crashes++)
+        {
+            for (var step = script.Prng.Below(60); step > 0; step--)
+                script.Step();
+            script.Crash();
+            if (script.Prng.Chance(1, 3))
+            {
+                script.CloseViews();
+                script.SettleAndCompare();
+            }
+        }
+    }
+
+    /// <summary>
+    /// M1, M5, M10: the first, the second, … write fails, whatever it is (a batch, a compaction mark, a step of the sweep), and the
+    /// member restarts: always at the state of the stored consistent index, until a run gets through.
+    /// </summary>
+    [Fact]
+    public void Store_EachWriteFailsInTurn_RestartsAtItsConsistentIndex()
+    {
+        var failures = 0;
+        for (var failing = 1; RunUntilWriteFails(failing); failing++)
+            failures++;
+        failures.Should().BeInRange(50, 200);
+    }
+
+    /// <summary>False when the run ended before the write that should fail.</summary>
+    private static bool RunUntilWriteFails(int failing)
+    {
+        var writes = 0;
+        var script = new StoreScript(seed: 77, keys: 12, new SimulatedStoreOptions
+        {
+            BeforeCall = call =>
+            {
+                if (call == StoreCall.Write && ++writes == failing)
+                    throw new StorageException(StorageFailure.Io, "this write fails");
+            },
+        });
+        try
+        {
+            for (var step = 0; step < 120; step++)
+                script.Step();
+            return false;
+        }
+        catch (StorageException)
+        {
+            script.Crash();
+            for (var step = 0; step < 30; step++)
+                script.Step();
+            script.CloseViews();
+            script.SettleAndCompare();
+            return true;
+        }
+    }
+}
