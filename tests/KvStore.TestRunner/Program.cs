@@ -17,7 +17,9 @@ internal static class Program
         var runs = await new Schedule(TestProject.Find(folder, names), selection, Console.Out).RunAsync(limit.Token);
         if (args.Contains("--times"))
             TimesReport.Write(runs, Console.Out);
-        var (passed, failed) = (runs.Sum(run => run.Passed), runs.Sum(run => run.Failed));
+        var twice = runs.SelectMany(run => run.Times.Select(test => test.Name).Distinct()).CountBy(name => name).Where(test => test.Value > 1).ToList();
+        twice.ForEach(test => Console.WriteLine($"{test.Key} ran both beside others and alone"));
+        var (passed, failed) = (runs.Sum(run => run.Passed), runs.Sum(run => run.Failed) + twice.Count);
         Console.WriteLine($"{passed} passed, {failed} failed, {runs.Sum(run => run.Skipped)} skipped");
         return failed == 0 && passed != 0 ? 0 : 1;
     }

@@ -77,7 +77,7 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
         string[] words =
         [
             "-c", "TIMEFORMAT='processor time: %U %S'; time \"$0\" \"$@\"", project.Program, "-reporter", "json", "-noColor", "-noAutoReporters",
-            isQuiet ? "-trait" : "-trait-", "Machine=quiet", .. selection.Filter,
+            .. selection.Words(isQuiet),
         ];
         var start = new ProcessStartInfo("bash", words) { RedirectStandardOutput = true, RedirectStandardError = true, RedirectStandardInput = true };
         // Else each process that speaks TLS reads all certificates that the machine trusts: a tenth of a second, a thousand times in a run.
