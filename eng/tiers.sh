@@ -29,7 +29,13 @@ run_tests() {
     mapfile -t projects < <(find tests -maxdepth 1 -iname "*$1*.Tests" -printf '%f\n' | sort)
     [ "${#projects[@]}" != 0 ] || die "no test project has '$1' in its name; there are: $(cd tests && echo *.Tests)"
   fi
+  local has_e2e=''
+  for project in "${projects[@]}"; do
+    build "tests/$project"
+    if has_e2e_tests "$project"; then has_e2e=yes; fi
+  done
   if [ "$tier" = e2e ]; then
+    [ -z "${1:-}" ] || [ -n "$has_e2e" ] || die "there is no test of this tier in ${projects[*]}; run './build.sh test $1'"
     need_peers
     build
     both_fast
@@ -37,10 +43,7 @@ run_tests() {
     build
   else
     tier=all
-    for project in "${projects[@]}"; do build "tests/$project"; done
-    for project in "${projects[@]}"; do
-      if has_e2e_tests "$project"; then need_peers; break; fi
-    done
+    [ -z "$has_e2e" ] || need_peers
     # One of its tests looks at the kvctl that is handed out, of whichever build.
     [[ " ${projects[*]} " != *" KvStore.Ctl.Tests "* ]] || [ -f "$CACHE/kvctl.made" ] || fast_ctl
   fi
