@@ -5,7 +5,7 @@ namespace KvStore.Testing;
 
 /// <summary>
 /// Forgets the developer's settings that would send a test, or a program that it starts, to another host: endpoints, proxies, collectors and
-/// Amazon's files. Compiled into every test project, so that it runs before the first test, however the project is started.
+/// Amazon's files. Compiled into every test project and the benchmarks, so that it runs before the first test, however the project is started.
 /// </summary>
 internal static partial class OwnVariables
 {

@@ -11,7 +11,7 @@ work=$(mktemp -d)
 member=''
 trap '[ -z "$member" ] || kill -KILL "$member" 2>/dev/null || true; rm -rf "$work"' EXIT
 cd "$work"
-unset "${!ETCD_@}" "${!ETCDCTL_@}" "${!KVCTL_@}"
+unset "${!ETCD_@}" "${!ETCDCTL_@}" "${!KVCTL_@}" "${!AWS_@}" "${!OTEL_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 
 # The heap gets a limit, because qemu keeps a table of all pages that .NET reserves.
 emulator=(env DOTNET_GCHeapHardLimit=0x20000000 qemu-aarch64 -L "$work/image")
