@@ -5,7 +5,7 @@
 # $1 = the seed
 soak_runs() {
   cat <<TABLE
-swarm         simulate --swarm 1800
+swarm         simulate --swarm 1800 $(($1 * 100000))
 swarm-archive simulate --archive --seeds $1..$(($1 + 999))
 raft          Raft     ClusterFuzzTests KVSTORE_RAFT_SEEDS=$1:1000
 leases        Node     LeaseTests KVSTORE_LEASES=1000000

@@ -11,6 +11,7 @@ namespace KvStore.Decoding.Tests;
 public sealed partial class HostileValueTests
 {
     private static readonly int Seeds = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_DECODER_SEEDS"), out var seeds) ? seeds : 1500;
+    private static readonly int First = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_SEED"), out var first) ? first : 0;
 
     private static readonly string[] Pieces =
     [
@@ -32,7 +33,7 @@ public sealed partial class HostileValueTests
     {
         byte[][] samples = [Pod(), Secret(), JsonSecret(), Cbor("Widget", "spec", "ab"), Stored("x/v1", "New", Pod()[4..]), Utf8("k8s:enc:kms:v2:name:data")];
         var kinds = new HashSet<ValueKind>();
-        for (var seed = 0; seed < Seeds; seed++)
+        for (var seed = First; seed < First + Seeds; seed++)
         {
             var random = new Prng((ulong)seed);
             var whole = samples[random.Below(samples.Length)];
@@ -49,7 +50,7 @@ public sealed partial class HostileValueTests
     [Fact]
     public void AnyText_StaysOneText_InYamlAndJson()
     {
-        for (var seed = 0; seed < Seeds; seed++)
+        for (var seed = First; seed < First + Seeds; seed++)
         {
             var random = new Prng((ulong)seed);
             string Text() => string.Concat(Enumerable.Range(0, random.Below(7)).Select(_ => Pieces[random.Below(Pieces.Length)]));

@@ -7,7 +7,7 @@ const string Usage = """
     ./build.sh simulate --seeds A..B         many seeds: the ones that fail, and a summary of what was reached; a hundred and more
                                              fail too when they did less than they should
     ./build.sh simulate --seeds A..B --twice each of them twice: it must give the same transcript
-    ./build.sh simulate --swarm SECONDS      seeds from a random start for so long
+    ./build.sh simulate --swarm SECONDS [N]  seeds from N, or from a random start, for so long
     ./build.sh simulate --elections TIMES    loses the leader of three and of five members so often, by the delay between them
     With --raft first: clusters of consensus, log and disk only, instead of whole members.
     With --archive first: whole members with an archive, whose store loses, delays and repeats uploads.
@@ -25,8 +25,8 @@ switch (args)
     case ["--seeds", var range, .. var often] when range.Split("..") is [var from, var to] && often is [] or ["--twice"]:
         var runs = often is [] ? run : Twice(run);
         return Many(runs, report, ulong.Parse(from, CultureInfo.InvariantCulture), ulong.Parse(to, CultureInfo.InvariantCulture), TimeSpan.MaxValue);
-    case ["--swarm", var seconds]:
-        var start = (ulong)Random.Shared.NextInt64(1L << 50);
+    case ["--swarm", var seconds, .. var given] when given.Length < 2:
+        var start = given is [var first] ? ulong.Parse(first, CultureInfo.InvariantCulture) : (ulong)Random.Shared.NextInt64(1L << 50);
         return Many(run, report, start, ulong.MaxValue, TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture)));
     case ["--elections", var times]:
         return Elections(int.Parse(times, CultureInfo.InvariantCulture));

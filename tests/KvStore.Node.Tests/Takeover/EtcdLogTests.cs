@@ -11,6 +11,7 @@ public sealed class EtcdLogTests
     private const string Directory = "wal";
 
     private static readonly int Seeds = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_ETCD_LOGS") ?? "300", CultureInfo.InvariantCulture);
+    private static readonly int First = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture);
 
     [Fact]
     public void AnyHistory_IsReadAsTheModelHasIt() => ForSeeds((history, disk, _) => Read(disk).Should().Be(history.Described()));
@@ -114,7 +115,7 @@ public sealed class EtcdLogTests
 
     private static void ForSeeds(Action<History, SimulatedDisk, Prng> test)
     {
-        for (var seed = 1; seed <= Seeds; seed++)
+        for (var seed = First; seed < First + Seeds; seed++)
         {
             var prng = new Prng((ulong)seed);
             var (history, disk) = (new History(prng), new SimulatedDisk(prng.Fork()));
