@@ -133,7 +133,7 @@ internal static class LimitsPage
             ("Interval at which a follower checks that its changes are archived", Time(archive.CheckInterval)),
             ("Interval at which small objects are merged and old ones removed", Time(archive.UpkeepInterval)),
             ("Longest time between two bases, if there are changes", Time(archive.BaseInterval)),
-            ("Size of changes that causes a new base, if they are also larger than the last base", Bytes(archive.BaseAfterBytes)),
+            ("Changes that cause a new base (a copy of the whole store); a larger base needs its own size in changes", Bytes(archive.BaseAfterBytes)),
             ("Time that objects are kept beyond `--archive-retention`", Time(archive.RestoreGrace)),
             ("Time that a member waits for an archive that has vanished, before it begins a new one", Time(archive.MountPatience)),
         ];
