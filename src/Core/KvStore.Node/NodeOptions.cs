@@ -262,7 +262,10 @@ public sealed record NodeOptions
     /// <summary>The maximum number of store copies for callers of the Snapshot rpc. Each copy keeps old files on disk.</summary>
     public int StoreCopiesMax { get; init; } = 4;
 
-    /// <summary>The size of one chunk in bytes. Large enough to hide the time of an acknowledgement, and small enough to be sent again.</summary>
+    /// <summary>
+    /// The size of one chunk in bytes on a fast link, before compression. Large enough to hide the time of an acknowledgement, and small enough
+    /// to be sent again.
+    /// </summary>
     public int SnapshotChunkBytes { get; init; } = 512 * 1024;
 
     /// <summary>
@@ -284,8 +287,20 @@ public sealed record NodeOptions
     /// </summary>
     public TimeSpan SnapshotRetryInterval { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The time without progress after which both sides abandon a snapshot.</summary>
+    /// <summary>The time without progress after which a snapshot is stalled. It then gives way to any other one.</summary>
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(20);
+
+    /// <summary>
+    /// The time without progress after which both sides abandon a snapshot. It outlasts the restart of a switch or a VPN. Meanwhile the leader's
+    /// copy keeps old files on disk.
+    /// </summary>
+    public TimeSpan SnapshotResumeTimeout { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>
+    /// How long the chunks of a snapshot may wait in queues, and so delay other messages on a slow link. With less than half a heartbeat
+    /// interval, the pauses of a busy machine would slow the transfer down.
+    /// </summary>
+    public TimeSpan SnapshotQueueDelay => TickInterval / 2;
 
     internal WatchLaneOptions WatchWith(Prng prng) => Watch with { Prng = prng };
 
@@ -310,6 +325,7 @@ public sealed record NodeOptions
         Check.That(TickInterval > TimeSpan.Zero && ElectionTicks > 1, "TickInterval is positive, and an election timeout has at least two ticks");
         Check.That(CommandBytesMax > 0 && HeldProposalsMax > 0 && WaitingReadsMax > 0 && ReadQuestionsMax > 0 && WaitingHashesMax > 0, "the limits for proposals and reads are positive");
         Check.That(SnapshotChunkBytes > 0 && SnapshotChunkBytesMax >= SnapshotChunkBytes && SnapshotWindowChunks > 0 && SnapshotSendsMax > 0 && StoreCopiesMax > 0, "the limits for snapshots are positive");
+        Check.That(2 * SnapshotChunkBytes <= ChunkCompression.PlainBytesMax, "a member accepts the longest compressed chunk");
         Check.That(SweepVersionsMax > 0 && HashRevisionsMax > 0 && HashBytesMax > 0 && RevokesAtOnceMax > 0, "the limits for one step of work are positive");
         Check.That(PublishRetryInterval > TimeSpan.Zero, "PublishRetryInterval is positive");
         Check.That(SweepPause >= TimeSpan.Zero, "SweepPause is not negative");

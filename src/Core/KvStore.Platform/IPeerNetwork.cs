@@ -43,7 +43,10 @@ public interface IPeerInbox
     void OnUnreachable(MemberId member);
 }
 
-/// <summary>Parts of frames that older releases refuse. They are sent only to members that know them. The numbers are on the wire.</summary>
+/// <summary>
+/// Messages and commands that older releases do not know (ADR 0061). A message is sent only to a member that announces its feature, and a
+/// command is proposed only if all members do. The numbers are on the wire, and a released one never changes its meaning.
+/// </summary>
 [Flags]
 public enum PeerFeatures
 {
@@ -58,8 +61,11 @@ public enum PeerFeatures
     /// <summary>The leader answers several keep-alives in one call.</summary>
     RenewalGroups = 4,
 
+    /// <summary>A chunk of a snapshot may be compressed, and may end within any record. The refusal of a snapshot gives its reason.</summary>
+    CompressedSnapshots = 8,
+
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups,
+    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

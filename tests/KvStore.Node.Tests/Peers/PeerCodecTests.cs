@@ -49,6 +49,19 @@ public sealed class PeerCodecTests
         RoundTrip(new SnapshotPart.Refused(5)).Should().Be(new SnapshotPart.Refused(5));
     }
 
+    [Fact]
+    public void PartsOfCompressedSnapshots_HaveTheseBytes_AndAreChecked()
+    {
+        var chunk = new SnapshotPart.Chunk(5, 8, true, 0xFF, new byte[] { 1, 2, 3 }) { PlainBytes = 300 };
+        var refused = new SnapshotPart.Refused(5, CatchUpProblem.MemberDiskFull);
+        new SnapshotPart[] { chunk, refused }.Select(part => Convert.ToHexStringLower(_sender.Encode(_two, part).Span[25..^4]))
+            .Should().Equal("06050801ff0103010203ac02", "070503");
+        RoundTrip(chunk).Should().BeOfType<SnapshotPart.Chunk>().Which.PlainBytes.Should().Be(300);
+        RoundTrip(refused).Should().Be(refused);
+        foreach (var wrong in new SnapshotPart[] { chunk with { PlainBytes = ChunkCompression.PlainBytesMax + 1 }, refused with { Why = CatchUpProblem.None } })
+            _receiver.TryDecode(_one, _sender.Encode(_two, wrong), out _).Should().Be("the snapshot part is invalid");
+    }
+
     /// <summary>
     /// Members of two releases meet in a rolling upgrade. If you change a message's layout, raise the version of the peer protocol
     /// (<c>PeerHandshake.ProtocolVersion</c>). The members then refuse each other with a clear error instead of misreading messages.

@@ -76,7 +76,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     public void Close()
     {
         _sender.Close();
-        _receiver.Close();
+        _receiver.Dispose();
         _hashes.Close();
         _copies.Close();
         foreach (var (store, _) in _replaced)
@@ -158,7 +158,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         if (_now >= _flushDue)
             Flush();
         _sender.Tick(_now, _store.Store);
-        _receiver.Tick(_now);
+        _receiver.Tick(_now, _applied);
         CloseReplaced();
     }
 

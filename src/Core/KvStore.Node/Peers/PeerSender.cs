@@ -10,10 +10,12 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
     private readonly PeerCodec _codec = codec;
     private readonly IPeerNetwork _network = network;
 
+    public bool Knows(MemberId member, PeerFeatures feature) => (_network.FeaturesOf(member) & feature) != 0;
+
     /// <summary>False if the queue to the member is full or the member is unknown. The message is then lost.</summary>
     public bool Send(in RaftMessage message)
     {
-        var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && (_network.FeaturesOf(message.To) & PeerFeatures.Fitness) == 0;
+        var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && !Knows(message.To, PeerFeatures.Fitness);
         var frame = isTooNew ? _codec.Encode(message with { Fitness = Fitness.Fit, IsFull = false }) : _codec.Encode(message);
         return _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, frame);
     }

@@ -13,7 +13,11 @@ internal abstract record SnapshotPart(ulong Id)
     public sealed record Manifest(ulong Id, SnapshotMetadata Snapshot, Term Term) : SnapshotPart(Id);
 
     /// <summary>Leader to member: the next records. Sequence counts from 0. Sum is the CRC-32C of the records in all chunks up to this one.</summary>
-    public sealed record Chunk(ulong Id, ulong Sequence, bool IsLast, uint Sum, ReadOnlyMemory<byte> Records) : SnapshotPart(Id);
+    public sealed record Chunk(ulong Id, ulong Sequence, bool IsLast, uint Sum, ReadOnlyMemory<byte> Records) : SnapshotPart(Id)
+    {
+        /// <summary>Zero unless the records are compressed. It is then their original length, and Sum is that of the original bytes.</summary>
+        public int PlainBytes { get; init; }
+    }
 
     /// <summary>Member to leader: all chunks below Next are stored. This is also the answer to the manifest, with Next = 0.</summary>
     public sealed record Received(ulong Id, ulong Next) : SnapshotPart(Id);
@@ -22,7 +26,7 @@ internal abstract record SnapshotPart(ulong Id)
     public sealed record Complete(ulong Id) : SnapshotPart(Id);
 
     /// <summary>Member to leader: this transfer cannot continue, because another one is in progress or a chunk is missing or invalid.</summary>
-    public sealed record Refused(ulong Id) : SnapshotPart(Id);
+    public sealed record Refused(ulong Id, CatchUpProblem Why = CatchUpProblem.Refused) : SnapshotPart(Id);
 }
 
 /// <summary>The encoding of snapshot parts: kind (1) · transfer id · fields.</summary>
@@ -33,6 +37,10 @@ internal static class SnapshotPartCodec
     private const byte ReceivedKind = 3;
     private const byte CompleteKind = 4;
     private const byte RefusedKind = 5;
+
+    // These two need PeerFeatures.CompressedSnapshots. Each is the plain kind with one more field at its end.
+    private const byte CompressedChunkKind = 6;
+    private const byte RefusedWithReasonKind = 7;
 
     public static void Write(ByteWriter writer, SnapshotPart part)
     {
@@ -49,12 +57,14 @@ internal static class SnapshotPartCodec
                 WriteMembers(writer, manifest.Snapshot.Membership.OutgoingVoters);
                 break;
             case SnapshotPart.Chunk chunk:
-                Begin(writer, ChunkKind, part);
+                Begin(writer, chunk.PlainBytes == 0 ? ChunkKind : CompressedChunkKind, part);
                 writer.WriteVarint(chunk.Sequence);
                 writer.WriteByte((byte)(chunk.IsLast ? 1 : 0));
                 writer.WriteVarint(chunk.Sum);
                 writer.WriteVarint((ulong)chunk.Records.Length);
                 writer.Write(chunk.Records.Span);
+                if (chunk.PlainBytes != 0)
+                    writer.WriteVarint((ulong)chunk.PlainBytes);
                 break;
             case SnapshotPart.Received received:
                 Begin(writer, ReceivedKind, part);
@@ -63,8 +73,12 @@ internal static class SnapshotPartCodec
             case SnapshotPart.Complete:
                 Begin(writer, CompleteKind, part);
                 break;
-            case SnapshotPart.Refused:
+            case SnapshotPart.Refused { Why: CatchUpProblem.Refused }:
                 Begin(writer, RefusedKind, part);
+                break;
+            case SnapshotPart.Refused refused:
+                Begin(writer, RefusedWithReasonKind, part);
+                writer.WriteByte((byte)refused.Why);
                 break;
             default:
                 Check.Broken("every kind of snapshot part has an encoding");
@@ -80,10 +94,14 @@ internal static class SnapshotPartCodec
         SnapshotPart? part = kind switch
         {
             ManifestKind => TryReadManifest(id, ref reader),
-            ChunkKind => new SnapshotPart.Chunk(id, reader.ReadNumber(), reader.ReadBool(), (uint)reader.ReadNumber(), reader.ReadBytes()),
+            ChunkKind => ReadChunk(id, ref reader),
+            CompressedChunkKind => TryReadCompressedChunk(id, ref reader),
             ReceivedKind => new SnapshotPart.Received(id, reader.ReadNumber()),
             CompleteKind => new SnapshotPart.Complete(id),
             RefusedKind => new SnapshotPart.Refused(id),
+            RefusedWithReasonKind => (CatchUpProblem)reader.ReadByte() is (CatchUpProblem.MemberDiskFull or CatchUpProblem.Damaged) and var why
+                ? new SnapshotPart.Refused(id, why)
+                : null,
             _ => null,
         };
         return reader.IsBroken ? null : part;
@@ -100,6 +118,15 @@ internal static class SnapshotPartCodec
         writer.WriteVarint((ulong)members.Count);
         foreach (var member in members)
             writer.WriteVarint(member.Value);
+    }
+
+    private static SnapshotPart.Chunk ReadChunk(ulong id, ref FrameReader reader) =>
+        new(id, reader.ReadNumber(), reader.ReadBool(), (uint)reader.ReadNumber(), reader.ReadBytes());
+
+    private static SnapshotPart.Chunk? TryReadCompressedChunk(ulong id, ref FrameReader reader)
+    {
+        var chunk = ReadChunk(id, ref reader);
+        return reader.ReadNumber() is > 0 and <= ChunkCompression.PlainBytesMax and var length ? chunk with { PlainBytes = (int)length } : null;
     }
 
     private static SnapshotPart.Manifest? TryReadManifest(ulong id, ref FrameReader reader)

@@ -1,7 +1,6 @@
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
-using KvStore.Raft;
 
 namespace KvStore.Node;
 
@@ -10,7 +9,7 @@ namespace KvStore.Node;
 /// raft. Nothing of it is used before that (D11).
 /// </summary>
 internal sealed class SnapshotReceiver(
-    NodeOptions options, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace)
+    NodeOptions options, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace) : IDisposable
 {
     private readonly SortedDictionary<string, IOrderedStore> _offered = new(StringComparer.Ordinal);
     private IncomingSnapshot? _incoming;
@@ -41,13 +40,16 @@ internal sealed class SnapshotReceiver(
         {
             // The member's own data is old but correct, so it stays. The leader tries again later, when there may be enough space.
             Abandon("not enough disk space");
-            sender.Send(from, new SnapshotPart.Refused(part.Id));
+            Refuse(from, part.Id, CatchUpProblem.MemberDiskFull);
         }
     }
 
-    public void Tick(Instant now)
+    public void Tick(Instant now, LogIndex applied)
     {
-        if (_incoming is not null && now >= _incoming.LastProgress + options.SnapshotStallTimeout)
+        if (_incoming is not { } incoming || !IsStalled(incoming, now))
+            return;
+        // A repair can ask another member instead, and the log of another leader may have made the snapshot needless.
+        if (RepairFrom(incoming.From) is not null || incoming.Snapshot.Index <= applied || now >= incoming.LastProgress + options.SnapshotResumeTimeout)
             Abandon("stalled");
     }
 
@@ -65,8 +67,9 @@ internal sealed class SnapshotReceiver(
         catalog.Discard(path);
     }
 
-    public void Close()
+    public void Dispose()
     {
+        _incoming?.Dispose();
         _incoming?.Store.Dispose();
         foreach (var store in _offered.Values)
             store.Dispose();
@@ -86,14 +89,13 @@ internal sealed class SnapshotReceiver(
             return;
         }
 
-        // A snapshot from a later leader replaces an unfinished one. Within one term, the first snapshot continues.
-        if (_incoming is not null && _incoming.Term >= manifest.Term)
+        if (_incoming is not null && !_incoming.GivesWayTo(from, manifest) && !IsStalled(_incoming, now))
         {
             sender.Send(from, new SnapshotPart.Refused(manifest.Id));
             return;
         }
 
-        Abandon("replaced by a snapshot from a later leader");
+        Abandon("replaced by a later snapshot");
         var (path, store) = catalog.BeginStore();
         _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now };
         RepairFrom(from)?.Stage = RepairStage.Receiving;
@@ -121,7 +123,7 @@ internal sealed class SnapshotReceiver(
             if (!incoming.TryWrite(chunk))
             {
                 Abandon("the checksum of the records does not match");
-                sender.Send(from, new SnapshotPart.Refused(chunk.Id));
+                Refuse(from, chunk.Id, CatchUpProblem.Damaged);
                 return;
             }
 
@@ -143,11 +145,12 @@ internal sealed class SnapshotReceiver(
         if (!incoming.TryFinish(repair is null ? view.Current : Revision.Zero))
         {
             Abandon("the data does not match the manifest");
-            sender.Send(incoming.From, new SnapshotPart.Refused(incoming.Id));
+            Refuse(incoming.From, incoming.Id, CatchUpProblem.Damaged);
             return;
         }
 
         _incoming = null;
+        incoming.Dispose();
         _complete = (incoming.From, incoming.Id);
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: ""));
         if (repair is null)
@@ -164,6 +167,11 @@ internal sealed class SnapshotReceiver(
         sender.Send(incoming.From, new SnapshotPart.Complete(incoming.Id));
     }
 
+    private bool IsStalled(IncomingSnapshot incoming, Instant now) => now >= incoming.LastProgress + options.SnapshotStallTimeout;
+
+    private void Refuse(MemberId from, ulong id, CatchUpProblem why) =>
+        sender.Send(from, sender.Knows(from, PeerFeatures.CompressedSnapshots) ? new SnapshotPart.Refused(id, why) : new SnapshotPart.Refused(id));
+
     private StoreRepair? RepairFrom(MemberId member) =>
         Repair is { Stage: RepairStage.Expected or RepairStage.Receiving } repair && repair.Source == member ? repair : null;
 
@@ -172,109 +180,10 @@ internal sealed class SnapshotReceiver(
         if (_incoming is not { } incoming)
             return;
         _incoming = null;
+        incoming.Dispose();
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
         RepairFrom(incoming.From)?.Stage = RepairStage.Failed;
         trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: reason));
-    }
-}
-
-/// <summary>
-/// One snapshot that is being received. The record with the consistent index is written last, because a store without it is incomplete and never used.
-/// </summary>
-internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest manifest, string path, IOrderedStore store)
-{
-    private readonly StoreBatch _batch = new();
-
-    /// <summary>The start of a record that continues in the next chunk.</summary>
-    private readonly ByteWriter _unfinished = new(0);
-    private uint _sum;
-
-    /// <summary>Zero at the end if the rows of the keys match the pairs.</summary>
-    private long _balance;
-
-    /// <summary>The highest revision in the records.</summary>
-    private Revision _last = new(1);
-
-    public MemberId From { get; } = from;
-
-    public ulong Id { get; } = manifest.Id;
-
-    public Term Term { get; } = manifest.Term;
-
-    public SnapshotMetadata Snapshot { get; } = manifest.Snapshot;
-
-    public string Path { get; } = path;
-
-    public IOrderedStore Store { get; } = store;
-
-    public ulong Next { get; private set; }
-
-    /// <summary>The size of the written records.</summary>
-    public long Bytes { get; private set; }
-
-    public Instant LastProgress { get; set; }
-
-    /// <summary>Writes the next chunk. False if the chunk is damaged.</summary>
-    public bool TryWrite(SnapshotPart.Chunk chunk)
-    {
-        _sum = Crc32C.Append(_sum, chunk.Records.Span);
-        if (_sum != chunk.Sum)
-            return false;
-        _batch.Clear();
-        var records = chunk.Records.Span;
-        if (_unfinished.WrittenCount > 0)
-        {
-            _unfinished.Write(records);
-            records = _unfinished.WrittenSpan;
-        }
-
-        while (SnapshotContents.TryTake(ref records, out var key, out var value))
-        {
-            if (!key.SequenceEqual(MetaRecords.ConsistentKey))
-                _batch.Put(key, value);
-            if (!StoredRevisions.TryBalance(key, value, out var balance, out var revision))
-                return false;
-            _balance += balance;
-            _last = revision > _last ? revision : _last;
-        }
-
-        if (records.Length > (chunk.IsLast ? 0 : RequestSizes.FrameBytesMax))
-            return false;
-        KeepUnfinished(records);
-        if (_batch.Count > 0)
-            Store.Write(_batch);
-        Next++;
-        Bytes += chunk.Records.Length;
-        return true;
-    }
-
-    private void KeepUnfinished(ReadOnlySpan<byte> rest)
-    {
-        if (rest.Length == _unfinished.WrittenCount)
-            return;
-        var kept = rest.ToArray();
-        _unfinished.Release();
-        _unfinished.Write(kept);
-    }
-
-    /// <summary>
-    /// Makes the store durable and complete. False if its data does not match the manifest or could not be read at a start. Such a
-    /// store must never become the member's store, because every later start would fail.
-    /// </summary>
-    /// <param name="current">This member's current revision. A snapshot that it needs is not older.</param>
-    public bool TryFinish(Revision current)
-    {
-        if (_balance != 0 || !SnapshotContents.IsReadable(Store, Snapshot.Membership))
-            return false;
-        // Compaction may have removed all of the last revisions, so that only its own mark is left.
-        if (_last < current && StoredRevisions.ReadCompaction(Store).Scheduled < current)
-            return false;
-        Store.Flush();
-        _batch.Clear();
-        MetaRecords.PutConsistent(_batch, Snapshot.Index, Snapshot.Term);
-        Store.Write(_batch);
-        Store.Flush();
-        return true;
     }
 }

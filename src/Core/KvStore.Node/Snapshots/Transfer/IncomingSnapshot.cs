@@ -1,0 +1,115 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Raft;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// One snapshot that is being received. The record with the consistent index is written last, because a store without it is incomplete and never used.
+/// </summary>
+internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest manifest, string path, IOrderedStore store) : IDisposable
+{
+    private readonly StoreBatch _batch = new();
+    private readonly ChunkCompression _compression = new();
+
+    /// <summary>The start of a record that continues in the next chunk.</summary>
+    private readonly ByteWriter _unfinished = new(0);
+    private uint _sum;
+
+    /// <summary>Zero at the end if the rows of the keys match the pairs.</summary>
+    private long _balance;
+
+    /// <summary>The highest revision in the records.</summary>
+    private Revision _last = new(1);
+
+    public MemberId From { get; } = from;
+
+    public ulong Id { get; } = manifest.Id;
+
+    public Term Term { get; } = manifest.Term;
+
+    public SnapshotMetadata Snapshot { get; } = manifest.Snapshot;
+
+    public string Path { get; } = path;
+
+    public IOrderedStore Store { get; } = store;
+
+    public ulong Next { get; private set; }
+
+    /// <summary>The size of the written records.</summary>
+    public long Bytes { get; private set; }
+
+    public Instant LastProgress { get; set; }
+
+    /// <summary>True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.</summary>
+    public bool GivesWayTo(MemberId sender, SnapshotPart.Manifest other) => other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
+
+    /// <summary>Leaves the store open, because it may become the member's store.</summary>
+    public void Dispose() => _compression.Dispose();
+
+    /// <summary>Writes the next chunk. False if the chunk is damaged.</summary>
+    public bool TryWrite(SnapshotPart.Chunk chunk)
+    {
+        if (!_compression.TryRead(chunk, out var records))
+            return false;
+        _sum = Crc32C.Append(_sum, records);
+        if (_sum != chunk.Sum)
+            return false;
+        _batch.Clear();
+        var length = records.Length;
+        if (_unfinished.WrittenCount > 0)
+        {
+            _unfinished.Write(records);
+            records = _unfinished.WrittenSpan;
+        }
+
+        while (SnapshotContents.TryTake(ref records, out var key, out var value))
+        {
+            if (!key.SequenceEqual(MetaRecords.ConsistentKey))
+                _batch.Put(key, value);
+            if (!StoredRevisions.TryBalance(key, value, out var balance, out var revision))
+                return false;
+            _balance += balance;
+            _last = revision > _last ? revision : _last;
+        }
+
+        if (records.Length > (chunk.IsLast ? 0 : RequestSizes.FrameBytesMax))
+            return false;
+        KeepUnfinished(records);
+        if (_batch.Count > 0)
+            Store.Write(_batch);
+        Next++;
+        Bytes += length;
+        return true;
+    }
+
+    private void KeepUnfinished(ReadOnlySpan<byte> rest)
+    {
+        if (rest.Length == _unfinished.WrittenCount)
+            return;
+        var kept = rest.ToArray();
+        _unfinished.Release();
+        _unfinished.Write(kept);
+    }
+
+    /// <summary>
+    /// Makes the store durable and complete. False if its data does not match the manifest or could not be read at a start. Such a
+    /// store must never become the member's store, because every later start would fail.
+    /// </summary>
+    /// <param name="current">This member's current revision. A snapshot that it needs is not older.</param>
+    public bool TryFinish(Revision current)
+    {
+        if (_balance != 0 || !SnapshotContents.IsReadable(Store, Snapshot.Membership))
+            return false;
+        // Compaction may have removed all of the last revisions, so that only its own mark is left.
+        if (_last < current && StoredRevisions.ReadCompaction(Store).Scheduled < current)
+            return false;
+        Store.Flush();
+        _batch.Clear();
+        MetaRecords.PutConsistent(_batch, Snapshot.Index, Snapshot.Term);
+        Store.Write(_batch);
+        Store.Flush();
+        return true;
+    }
+}

@@ -1,0 +1,202 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>A snapshot on a link that is slow or breaks, and between members of two releases (ADR 0062).</summary>
+public sealed class SnapshotLinkTests
+{
+    private const int PartKindAt = 25;
+    private const byte LastFormerPartKind = 5;
+
+    private static readonly string _text = string.Concat(Enumerable.Repeat("apiVersion: v1, kind: Pod; ", 400));
+
+    [Fact]
+    public void Snapshot_OfText_IsCompressed()
+    {
+        var scene = new LateMember(LateMember.ShortLog);
+        scene.Write(100, () => _text);
+        scene.Late.Start();
+        scene.UntilCaughtUp();
+        scene.Link.SnapshotBytes.Should().BeInRange(1, 100 * _text.Length / 10);
+    }
+
+    [Fact]
+    public void Snapshot_ForAnOlderRelease_HasOnlyTheFormerParts()
+    {
+        var scene = new LateMember(LateMember.ShortLog);
+        scene.Cluster.Network.Features = static _ => LateMember.FormerFeatures;
+        scene.Write(100, () => _text);
+        var isFull = true;
+        scene.Late.StoreOptions.BeforeCall = call =>
+        {
+            if (isFull && call == Simulation.StoreCall.Write && scene.Count(TraceKind.SnapshotSendStarted) > 0)
+                throw new StorageException(StorageFailure.NoSpace, "full");
+        };
+        scene.Late.Start();
+        scene.Cluster.Until(() => scene.Count(TraceKind.SnapshotSendFinished) > 0, "a refusal");
+        isFull = false;
+        scene.UntilCaughtUp();
+        scene.Link.SnapshotBytes.Should().BeGreaterThan(100 * _text.Length);
+        scene.Link.Sent.Concat(scene.LinkOf(scene.Late).Sent).Where(static sent => sent.Channel == PeerChannel.Snapshot)
+            .Max(static sent => sent.Frame.Span[PartKindAt]).Should().Be(LastFormerPartKind);
+    }
+
+    [Fact]
+    public void Member_BackWithAnOlderReleaseMidway_GetsAPlainSnapshotAtOnce()
+    {
+        var scene = Midway();
+        scene.Cluster.Isolate(scene.Late);
+        scene.Cluster.Network.Features = static _ => LateMember.FormerFeatures;
+        scene.Cluster.Run(TimeSpan.FromSeconds(1));
+        scene.Count(TraceKind.SnapshotSendFinished).Should().Be(1);
+        scene.Cluster.Network.Heal();
+        scene.UntilCaughtUp();
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(240)]
+    public void Connection_BrokenMidway_TheSnapshotContinues(int seconds)
+    {
+        var scene = Midway();
+        scene.Cluster.Isolate(scene.Late);
+        scene.Cluster.Run(TimeSpan.FromSeconds(seconds));
+        var before = scene.Link.SnapshotBytes;
+        scene.Cluster.Network.Heal();
+        scene.UntilCaughtUp();
+        scene.Count(TraceKind.SnapshotSendStarted).Should().Be(1);
+        (scene.Link.SnapshotBytes - before).Should().BeLessThan(600_000, "400 kB of more than 800 kB had been sent");
+    }
+
+    [Fact]
+    public void Connection_BrokenForGood_BothSidesGiveUp()
+    {
+        var scene = Midway();
+        scene.Cluster.Isolate(scene.Late);
+        scene.Cluster.Run(TimeSpan.FromMinutes(5.5));
+        scene.Leader.Traced.Should().ContainSingle(traced => traced.Kind == TraceKind.SnapshotSendFinished).Which.Detail.Should().Contain("does not answer");
+        scene.Late.Traced.Should().ContainSingle(traced => traced.Kind == TraceKind.SnapshotReceiveFinished).Which.Detail.Should().Be("stalled");
+    }
+
+    [Fact]
+    public void StalledSnapshot_GivesWayToThatOfAnotherMember()
+    {
+        var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1 }, members: 5);
+        var other = scene.Cluster.Alive.First(member => member != scene.Leader);
+        other.Kill();
+        StartUntilMidway(scene);
+        scene.Late.Kill();
+        other.Start();
+        scene.Cluster.UntilConverged();
+        other.Get("k7").Should().Be(scene.Leader.Get("k7"));
+    }
+
+    /// <summary>The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so on.</summary>
+    [Fact]
+    public void Leader_ElectedAgainMidway_SendsOneMoreSnapshot()
+    {
+        var scene = Midway();
+        var other = scene.Cluster.Members.Single(member => member != scene.Leader && member != scene.Late);
+        scene.Cluster.Network.Cut(other.Id, scene.Late.Id);
+        foreach (var (from, to) in new[] { (scene.Leader, other), (other, scene.Leader) })
+        {
+            scene.Cluster.AwaitOk(from, from.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(to.Id))));
+            scene.Cluster.Run(TimeSpan.FromMilliseconds(500));
+        }
+
+        scene.UntilCaughtUp();
+        scene.Count(TraceKind.SnapshotSendStarted).Should().Be(2);
+    }
+
+    [Theory]
+    [InlineData(20_000)]
+    [InlineData(1_000_000)]
+    public void SlowLink_IsFilled_AndWritesHardlyWait(int valueBytes)
+    {
+        const int StoreBytes = 6_000_000;
+        var scene = new LateMember(LateMember.ShortLog);
+        scene.Write(20, () => "v");
+        scene.Write(StoreBytes / valueBytes, () => scene.Noise(valueBytes));
+        scene.Link.BytesPerSecond = 1_000_000;
+        var (world, term) = (scene.Cluster.World, scene.Leader.Status.Term);
+        scene.Late.Start();
+        scene.UntilSent(1);
+
+        var (began, longest) = (world.Now, TimeSpan.Zero);
+        while (scene.Count(TraceKind.SnapshotSendFinished) == 0)
+        {
+            var asked = world.Now;
+            scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Put("busy", "v"));
+            longest = world.Now - asked > longest ? world.Now - asked : longest;
+        }
+
+        longest.Should().BeLessThan(TimeSpan.FromMilliseconds(100));
+        (scene.Link.SnapshotBytes / (world.Now - began).TotalSeconds).Should().BeGreaterThan(900_000);
+        scene.UntilCaughtUp();
+        (scene.Leader.Status.Term, scene.Count(TraceKind.SnapshotSendStarted)).Should().Be((term, 1));
+    }
+
+    [Fact]
+    public void Pace_DelayWithAnotherCause_ReturnsToTheLargestChunks()
+    {
+        var options = new NodeOptions { DataDirectory = "any" };
+        var pace = new SnapshotPace(options);
+        var now = default(Instant);
+        foreach (var roundTrip in new[] { TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(300) })
+        {
+            for (var i = 0; i < 400; i++)
+            {
+                now += roundTrip / options.SnapshotWindowChunks;
+                pace.OnAcknowledged(now - roundTrip, now);
+            }
+
+            pace.ChunkBytes.Should().Be(options.SnapshotChunkBytes);
+        }
+    }
+
+    /// <summary>Two chunks are the window of a member with little memory.</summary>
+    [Theory]
+    [InlineData(2)]
+    [InlineData(8)]
+    public void Pace_BetweenBusyProcesses_KeepsLargeChunks(int window)
+    {
+        var options = new NodeOptions { DataDirectory = "any", SnapshotWindowChunks = window };
+        var (pace, random, now) = (new SnapshotPace(options), new Prng(1), default(Instant));
+        for (var round = 0; round < 300; round++)
+        {
+            var madeAt = now;
+            now += TimeSpan.FromMilliseconds(round % 10 == 0 ? 5 : 100 + random.Below(400));
+            for (var i = 0; i < window; i++)
+                pace.OnAcknowledged(madeAt, now);
+            if (round > 60)
+                pace.ChunkBytes.Should().BeGreaterThan(options.SnapshotChunkBytes / 2);
+        }
+    }
+
+    [Fact]
+    public void CompressedChunk_DamagedOrOfAnotherLength_IsNotRead()
+    {
+        using var compression = new ChunkCompression();
+        var plain = System.Text.Encoding.ASCII.GetBytes(_text);
+        compression.TryCompress(plain, out var compressed).Should().BeTrue();
+        var chunk = new SnapshotPart.Chunk(1, 0, IsLast: false, 0, compressed.ToArray()) { PlainBytes = plain.Length };
+        compression.TryRead(chunk with { PlainBytes = plain.Length - 1 }, out _).Should().BeFalse();
+        compression.TryRead(chunk with { PlainBytes = plain.Length + 1 }, out _).Should().BeFalse();
+        compression.TryRead(chunk with { Records = chunk.Records[..^1] }, out _).Should().BeFalse();
+        compression.TryRead(chunk with { Records = plain }, out _).Should().BeFalse();
+        compression.TryRead(chunk, out var records).Should().BeTrue();
+        records.ToArray().Should().Equal(plain);
+    }
+
+    private static LateMember Midway() => StartUntilMidway(new LateMember(LateMember.ShortLog));
+
+    private static LateMember StartUntilMidway(LateMember scene)
+    {
+        scene.Write(100, () => scene.Noise(10_000));
+        scene.Link.BytesPerSecond = 200_000;
+        scene.Late.Start();
+        scene.UntilSent(400_000);
+        return scene;
+    }
+}
