@@ -118,6 +118,22 @@ tests:
               runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#memberstalled
       - {alertname: MemberStalled, eval_time: 10m, exp_alerts: []}
 
+  - name: a member that cannot catch up fires once, with the reason
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_catch_up_blocked{job="kvstore", instance="a", member="b1", reason="too-slow"}', values: 1 1 stale}
+      - {series: 'kvstore_catch_up_blocked{job="kvstore", instance="b", member="b1", reason="too-slow"}', values: 1 1 stale}
+    alert_rule_test:
+      - {alertname: MemberCannotCatchUp, eval_time: 0m, exp_alerts: []}
+      - alertname: MemberCannotCatchUp
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: kvstore, member: b1, reason: too-slow}
+            exp_annotations:
+              summary: "kvstore: member b1 cannot catch up (too-slow)."
+              runbook_url: file:///usr/share/doc/kvstore/troubleshoot/index.md#membercannotcatchup
+      - {alertname: MemberCannotCatchUp, eval_time: 10m, exp_alerts: []}
+
   - name: an alarm fires once until it is disarmed, and links to the published page
     interval: 5m
     external_labels: {kvstore_runbook: "https://example.com/troubleshoot/index.html"}

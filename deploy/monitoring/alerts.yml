@@ -50,6 +50,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the part {{ $labels.part }} has made no progress for {{ $value | humanizeDuration }}."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#memberstalled'
+      - alert: MemberCannotCatchUp
+        # The leader and the member report the same.
+        expr: max by (job, member, reason) (kvstore_catch_up_blocked) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }}: member {{ $labels.member }} cannot catch up ({{ $labels.reason }})."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#membercannotcatchup'
       - alert: LeaderChangesOften
         expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
         labels: {severity: warning}

@@ -62,7 +62,7 @@ public sealed class MvccWriter : MvccReader
         {
             var superseded = (long)_state.Superseded.Count * SupersededQueue.EntryBytes;
             var live = Root.Height == 0 ? _slabs.Leaves[Root.Node].LiveCount : _slabs.Inners[Root.Node].Total().Live;
-            return new IndexMemory(_slabs.UsedBytes + superseded, _slabs.AllocatedBytes + superseded, live, _slabs.Keys.UsedBytes);
+            return new IndexMemory(_slabs.UsedBytes + superseded, _slabs.AllocatedBytes + superseded, live, _slabs.Keys.UsedBytes) { OldVersions = _state.Superseded.Count };
         }
     }
 
@@ -307,7 +307,11 @@ public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMem
 /// <param name="AllocatedBytes">Also the space that compactions have freed for later keys.</param>
 /// <param name="LiveKeys">The number of keys that are not deleted.</param>
 /// <param name="KeyBytes">The part of <paramref name="UsedBytes"/> for the bytes of the keys themselves.</param>
-public readonly record struct IndexMemory(long UsedBytes, long AllocatedBytes, long LiveKeys, long KeyBytes);
+public readonly record struct IndexMemory(long UsedBytes, long AllocatedBytes, long LiveKeys, long KeyBytes)
+{
+    /// <summary>About the number of versions that a compaction could remove.</summary>
+    public long OldVersions { get; init; }
+}
 
 /// <summary>The result of a put. <see cref="Previous"/> is null if the key did not exist.</summary>
 public readonly record struct PutOutcome(ItemRevision Modified, KeyVersion? Previous);

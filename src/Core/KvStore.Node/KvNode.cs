@@ -185,6 +185,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         {
             PeerFrameKind.Raft => _consensus.TryPost(ConsensusMessage.Peer(new PeerArrival(decoded.Message)), PostingThread.Shared),
             PeerFrameKind.Snapshot => _background.TryPost(new BackgroundMessage.SnapshotFrame(from, decoded.Part!), PostingThread.Shared),
+            PeerFrameKind.CatchUp => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.CatchUpReported(from, decoded.Report!)), PostingThread.Shared),
             _ => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.RemovalReported(from)), PostingThread.Shared),
         };
     }

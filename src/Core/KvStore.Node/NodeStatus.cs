@@ -1,3 +1,4 @@
+using System.Linq;
 using KvStore.Primitives;
 using KvStore.Raft;
 using KvStore.StateMachine;
@@ -50,6 +51,15 @@ public sealed record NodeStatus
 
     /// <summary>On a leader: the progress of the members at the last tick. Empty on other members.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
+
+    /// <summary>
+    /// On a leader: the members that are behind. On such a member: itself. A member that has caught up stays for a moment, with
+    /// <see cref="CatchUpStage.Done"/>.
+    /// </summary>
+    public IReadOnlyList<CatchUp> CatchUpReports { get; init; } = [];
+
+    /// <summary>The reports of the members that are still behind.</summary>
+    public IEnumerable<CatchUp> CatchingUp => CatchUpReports.Where(static report => report.Stage != CatchUpStage.Done);
 
     /// <summary>True if entries or a vote wait for a sync of the log.</summary>
     public bool IsPersisting { get; init; }

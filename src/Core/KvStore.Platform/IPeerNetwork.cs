@@ -64,8 +64,11 @@ public enum PeerFeatures
     /// <summary>A chunk of a snapshot may be compressed, and may end within any record. The refusal of a snapshot gives its reason.</summary>
     CompressedSnapshots = 8,
 
+    /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
+    CatchUpReports = 16,
+
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots,
+    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

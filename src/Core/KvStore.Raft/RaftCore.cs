@@ -295,7 +295,7 @@ public sealed class RaftCore
         foreach (var peer in _leader.Peers)
         {
             destination.Add(new PeerStatus(
-                peer.Member, peer.IsLearner, peer.State, peer.Match, peer.Next, peer.IsWorking, peer.Inflights.Count, peer.Inflights.Bytes));
+                peer.Member, peer.IsLearner, peer.State, peer.Match, peer.Next, peer.IsWorking, peer.Inflights.Count, peer.Inflights.Bytes) { IsPrompt = peer.IsPrompt });
         }
     }
 

@@ -123,7 +123,8 @@ internal static class Kinds
         return found;
     }
 
-    private static bool IsEtcds(FieldDescriptor field) => field != StatusResponse.Descriptor.FindFieldByNumber(StatusResponse.ArchiveFieldNumber);
+    private static bool IsEtcds(FieldDescriptor field) =>
+        field.ContainingType != StatusResponse.Descriptor || field.FieldNumber is not (StatusResponse.ArchiveFieldNumber or StatusResponse.CatchingUpFieldNumber);
 
     private static string TypeOf(FieldDescriptor field)
     {

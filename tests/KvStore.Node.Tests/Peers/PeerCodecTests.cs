@@ -62,6 +62,20 @@ public sealed class PeerCodecTests
             _receiver.TryDecode(_one, _sender.Encode(_two, wrong), out _).Should().Be("the snapshot part is invalid");
     }
 
+    [Fact]
+    public void CatchUpReport_HasTheseBytes_AndIsChecked()
+    {
+        var report = new CatchUp(_two, CatchUpStage.Log)
+        {
+            Problem = CatchUpProblem.TooSlow, BytesDone = 1, BytesLeft = 300, EntriesLeft = 3, BytesPerSecond = 4, TimeLeft = TimeSpan.Zero, Elapsed = TimeSpan.FromSeconds(6),
+        };
+        Convert.ToHexStringLower(_sender.Encode(report).Span[25..^4]).Should().Be("030801ac0203040106");
+        foreach (var sent in new[] { report, report with { TimeLeft = null } })
+            (_receiver.TryDecode(_one, _sender.Encode(sent), out var frame), frame.Report).Should().Be((null, sent));
+        foreach (var wrong in new[] { report with { Stage = 0 }, report with { Problem = (CatchUpProblem)99 } })
+            _receiver.TryDecode(_one, _sender.Encode(wrong), out _).Should().Be("the report is invalid");
+    }
+
     /// <summary>
     /// Members of two releases meet in a rolling upgrade. If you change a message's layout, raise the version of the peer protocol
     /// (<c>PeerHandshake.ProtocolVersion</c>). The members then refuse each other with a clear error instead of misreading messages.

@@ -23,6 +23,9 @@ public enum LinkFault
 
     /// <summary>All bytes take a tenth of a second.</summary>
     Delays,
+
+    /// <summary>Each connection carries 100 kB a second.</summary>
+    Trickles,
 }
 
 /// <summary>A TCP link on loopback between clients and one member, with a fault that a test switches on and off.</summary>
@@ -135,8 +138,8 @@ public sealed class FaultyLink : IAsyncDisposable
                     line.DamagedSince ??= phase;
                 if (phase.Fault != dropping && (line.DamagedSince ?? phase) == phase)
                     await to.SendAsync(bytes, _closing.Token).ConfigureAwait(false);
-                if (phase.Fault == LinkFault.Freezes)
-                    await Task.Delay(ThawPause, _closing.Token).ConfigureAwait(false);
+                if (phase.Fault == LinkFault.Freezes || _phase.Fault == LinkFault.Trickles)
+                    await Task.Delay(phase.Fault == LinkFault.Freezes ? ThawPause : TimeSpan.FromSeconds(bytes.Length / 100_000.0), _closing.Token).ConfigureAwait(false);
             }
             catch (Exception ended) when (IsEnd(ended))
             {

@@ -30,7 +30,7 @@ internal static class MemberReplaceCommand
             throw new CtlException(ExitCode.BadArguments, "member replace needs the ID or name of the old member and the peer URLs of the new one");
         var urls = Urls(call.Arguments[1]);
         using var silence = new RetryingClient(call, SilenceMax);
-        using var progress = new ReplacementProgress(call.Errors, call.Environment.HasTerminal);
+        using var progress = new ReplacementProgress(call.Errors, call.Environment.HasTerminal, call.Environment.Time);
         var isAsked = false;
         while (true)
         {
@@ -149,42 +149,6 @@ internal sealed record ReplacementState
     private static bool IsOrWas(ulong id, string idOrName) => !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
 
     private static bool IsId(string text, ulong id) => GoNumbers.TryParseHexUInt64(text, out var given, out _) && given == id;
-}
-
-/// <summary>Shows on a terminal what a replacement is waiting for.</summary>
-internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal) : IDisposable
-{
-    private string _shown = "";
-
-    public void Show(ReplacementState state)
-    {
-        var text = Text(state);
-        if (!hasTerminal || text == _shown)
-            return;
-        errors.Write("\r" + text.PadRight(_shown.Length));
-        errors.Flush();
-        _shown = text;
-    }
-
-    /// <summary>Ends the progress line, so that other output begins on a new one.</summary>
-    public void End()
-    {
-        if (_shown.Length > 0)
-            errors.Write("\n");
-        errors.Flush();
-        _shown = "";
-    }
-
-    public void Dispose() => End();
-
-    private static string Text(ReplacementState state) => state.Joining switch
-    {
-        null => "adding the new member",
-        { Changing: true } or { Member.IsLearner: false } => "the new member votes; completing the membership change",
-        { Member.Name.Length: 0 } => "waiting for the new member to start",
-        { Active: false } => "waiting for the new member to answer",
-        var joining => $"catching up: {joining.MatchIndex} of {state.LastIndex} entries",
-    };
 }
 
 /// <summary>

@@ -149,6 +149,8 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
                 Quoted("Release", release);
             if (status.Archive is { } archive)
                 Quoted("Archive", Rows.Of(archive));
+            if (status.CatchingUp.Count > 0)
+                Quoted("CatchingUp", Rows.CatchingUp(status));
             Line("");
         }
     }

@@ -68,8 +68,12 @@ internal static class Rows
             Bool(status.DowngradeInfo?.Enabled ?? false),
         ];
         row = endpoint.Release is { } release ? [.. row, release] : row;
-        return status.Archive is { } archive ? [.. row, Of(archive)] : row;
+        row = status.Archive is { } archive ? [.. row, Of(archive)] : row;
+        return status.CatchingUp.Count > 0 ? [.. row, CatchingUp(status)] : row;
     }
+
+    /// <summary>Without a comma, which separates the columns of the simple format.</summary>
+    public static string CatchingUp(StatusResponse status) => GoText.Of(string.Join(". ", status.CatchingUp)).Replace(',', ';');
 
     /// <summary>Without a comma, which separates the columns of the simple format.</summary>
     public static string Of(ArchiveStatus archive) =>

@@ -17,8 +17,16 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
     public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints)
     {
         string[] heads = endpoints is [{ Release: not null }, ..] ? [.. Rows.StatusHeads, "release"] : Rows.StatusHeads;
-        heads = endpoints.Any(static endpoint => endpoint.Status.Archive is not null) ? [.. heads, "archive"] : heads;
-        Table(heads, endpoints.Select(Rows.Of).Select(row => row.Length < heads.Length ? [.. row, ""] : row));
+        var rows = endpoints.Select(endpoint => Rows.Of(endpoint)[..heads.Length]).ToList();
+        void AddIfAny(string head, Func<StatusResponse, string> cell)
+        {
+            if (endpoints.Any(endpoint => cell(endpoint.Status).Length > 0))
+                (heads, rows) = ([.. heads, head], [.. rows.Zip(endpoints, (row, endpoint) => (string[])[.. row, cell(endpoint.Status)])]);
+        }
+
+        AddIfAny("archive", static status => status.Archive is { } archive ? Rows.Of(archive) : "");
+        AddIfAny("catching up", Rows.CatchingUp);
+        Table(heads, rows);
     }
 
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) => Table(Rows.HashHeads, endpoints.Select(Rows.Of));

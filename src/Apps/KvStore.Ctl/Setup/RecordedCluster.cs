@@ -59,9 +59,11 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
 
             if (seen.Members.FirstOrDefault(other => other.Replaces == id) is { } successor)
             {
-                if (successor.Member.Name.Length > 0 && Stopwatch.GetElapsedTime(started) < ExchangeMax)
+                if ((successor.Member.Name.Length > 0 || successor.CatchingUp.Length > 0) && Stopwatch.GetElapsedTime(started) < ExchangeMax)
                     return false;
                 var next = record.Members.Find(known => known.IsAt(successor.Member.PeerURLs))!.Name;
+                if (Node.CatchUpLine.Parse(successor.CatchingUp) is { } behind)
+                    throw Outcome.Refusal($"{next} is to replace {name}, and {behind.Text}; run this again when it has caught up");
                 throw Outcome.Refusal($"{next} is to replace {name}, but has not caught up; start it and run this again, or give up with \"kvctl cluster remove {next}\"");
             }
 

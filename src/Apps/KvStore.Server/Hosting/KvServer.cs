@@ -49,6 +49,7 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly MemberMemory _memory;
     private readonly QuorumLog _quorum;
     private readonly StallLog _stalls;
+    private readonly CatchUpLog _catchUps;
     private readonly StartProbes _probes;
     private readonly TaskCompletionSource<StoreRepair> _repair = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Takeover? _takeover;
@@ -96,6 +97,7 @@ internal sealed class KvServer : IAsyncDisposable
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
         _stalls = new StallLog(logger);
+        _catchUps = new CatchUpLog(logger);
         _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member));
     }
 
@@ -391,6 +393,7 @@ internal sealed class KvServer : IAsyncDisposable
         _node!.Tick(now);
         _quorum.OnTick(now, _node.Status);
         _stalls.OnTick(now, _node.Stall);
+        _catchUps.OnTick(now, _node.Status.CatchUpReports);
         _corruptLeader!.OnTick();
         _memory.OnTick(now, _services!, _network!);
         // As a group, because the thread of a single command may have to wait for the disk.

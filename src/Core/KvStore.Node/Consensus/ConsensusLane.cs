@@ -38,6 +38,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly StatusPublisher _status;
     private readonly Vitals _vitals;
     private readonly RenewalProbes _probes;
+    private readonly CatchUpReports _catchUps;
     private readonly HashSet<MemberId> _unreachable = [];
     private readonly AppendRoutes _appends;
     private HardState? _unwrittenState;
@@ -60,6 +61,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _status = status;
         _vitals = vitals;
         _probes = new RenewalProbes(options, raft);
+        _catchUps = new CatchUpReports(options, raft, sender, store);
         _admission = new Admission(options, raft, peers, new TxnGate(options, store), this);
         _reads = new ReadWaiters(options, prng, this);
         _changes = new MembershipQueue(options, raft, _self, this);
@@ -164,6 +166,13 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case ConsensusEvent.SnapshotSendFinished finished:
                 _retention.Unpin(finished.To);
                 _raft.SnapshotSendFinished(finished.To, finished.Index, finished.Delivered);
+                _catchUps.OnSnapshotFinished(finished.To, finished.Index, finished.Outcome);
+                break;
+            case ConsensusEvent.SnapshotAdvanced advanced:
+                _catchUps.OnSnapshotAdvanced(advanced.To, advanced.Index, advanced.Bytes);
+                break;
+            case ConsensusEvent.CatchUpReported reported:
+                _catchUps.OnReport(reported.By, reported.Report);
                 break;
             case ConsensusEvent.AppendSent sent:
                 _appends.OnSent(sent.To);
@@ -338,6 +347,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _peers.Tick(now);
         ProposeOwnAttributes();
         _status.OnTick(_raft);
+        _status.CatchUps = _catchUps.Tick(now, _status.Peers);
         ReleaseHeld();
     }
 
@@ -519,6 +529,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             PublishStatus();
         _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));
         _admission.OnCommitted(ready.EntriesToApply);
+        _catchUps.OnCommitted(ready.EntriesToApply);
     }
 
     private void Install(in SnapshotMetadata snapshot)

@@ -90,7 +90,16 @@ internal abstract record ConsensusEvent
     public sealed record SnapshotInstalled(SnapshotMetadata Snapshot, ClusterState Cluster) : ConsensusEvent;
 
     /// <summary>The Background lane has finished, or failed, to send a snapshot to a member.</summary>
-    public sealed record SnapshotSendFinished(MemberId To, LogIndex Index, bool Delivered) : ConsensusEvent;
+    public sealed record SnapshotSendFinished(MemberId To, LogIndex Index, CatchUpProblem Outcome) : ConsensusEvent
+    {
+        public bool Delivered => Outcome == CatchUpProblem.None;
+    }
+
+    /// <summary>A member has acknowledged so many bytes of the records of a snapshot.</summary>
+    public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
+
+    /// <summary>A peer reports how far this member has caught up.</summary>
+    public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 
     /// <summary>The Log lane has passed an append to the network, which may have refused it.</summary>
     public sealed record AppendSent(MemberId To, bool IsLost) : ConsensusEvent;

@@ -8,7 +8,6 @@ namespace KvStore.Node;
 internal sealed class StatusPublisher
 {
     private readonly List<PeerStatus> _peerBuffer = [];
-    private IReadOnlyList<PeerStatus> _peers = [];
     private Instant _leaderSince;
     private MemberId _leader;
     private long _leaderChanges;
@@ -30,6 +29,11 @@ internal sealed class StatusPublisher
 
     public long HeartbeatsLate { get; set; }
 
+    /// <summary>As of the last tick. Empty unless this member leads.</summary>
+    public IReadOnlyList<PeerStatus> Peers { get; private set; } = [];
+
+    public IReadOnlyList<CatchUp> CatchUps { get; set; } = [];
+
     /// <summary>Any thread.</summary>
     public NodeStatus Status => _status;
 
@@ -49,13 +53,13 @@ internal sealed class StatusPublisher
     {
         _peerBuffer.Clear();
         raft.CopyPeersTo(_peerBuffer);
-        _peers = _peerBuffer.Count == 0 ? [] : [.. _peerBuffer];
+        Peers = _peerBuffer.Count == 0 ? [] : [.. _peerBuffer];
     }
 
     public void Publish(RaftCore raft, ClusterState cluster, Admission admission, bool isPublished)
     {
         // Update the peers of a new leader at once. Otherwise they would look dead until the next tick.
-        if (raft.Role == RaftRole.Leader && _peers.Count == 0)
+        if (raft.Role == RaftRole.Leader && Peers.Count == 0)
             OnTick(raft);
         var before = _status;
         var status = before with
@@ -73,7 +77,8 @@ internal sealed class StatusPublisher
             DowngradeTarget = cluster.DowngradeTarget,
             LeaderSince = _leaderSince,
             LeaderLostAt = _leader.IsNone && _leaderChanges > 0 ? _leaderSince : null,
-            Peers = _peers,
+            Peers = Peers,
+            CatchUpReports = CatchUps,
             IsPersisting = raft.IsPersisting,
             IsInstalling = raft.Installing is not null,
             IsPublished = isPublished,

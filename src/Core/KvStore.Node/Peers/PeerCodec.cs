@@ -71,6 +71,13 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         return End(writer);
     }
 
+    public ReadOnlyMemory<byte> Encode(CatchUp report)
+    {
+        var writer = Begin(PeerFrameKind.CatchUp, report.Member, 128);
+        report.Write(writer);
+        return End(writer);
+    }
+
     public ReadOnlyMemory<byte> EncodeRemoved(MemberId to) => End(Begin(PeerFrameKind.Removed, to, 32));
 
     /// <summary>Null if the frame is valid; otherwise the reason why not.</summary>
@@ -113,6 +120,9 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
                 return null;
             case PeerFrameKind.Removed:
                 return null;
+            case PeerFrameKind.CatchUp:
+                decoded = decoded with { Report = CatchUp.TryRead(_self, ref reader) };
+                return decoded.Report is null ? "the report is invalid" : null;
             default:
                 return "the frame has an unknown kind";
         }
@@ -231,6 +241,9 @@ internal readonly record struct PeerFrame
 
     /// <summary>Set if the kind is Snapshot.</summary>
     public SnapshotPart? Part { get; init; }
+
+    /// <summary>Set if the kind is CatchUp.</summary>
+    public CatchUp? Report { get; init; }
 }
 
 /// <summary>The content of a frame between members. The numbers are on the wire.</summary>
@@ -246,4 +259,7 @@ internal enum PeerFrameKind : byte
 
     /// <summary>"You were removed from the cluster": the answer to a removed member that does not know this yet (C1).</summary>
     Removed = 3,
+
+    /// <summary>The leader tells a member how far it has caught up. Needs <see cref="Platform.PeerFeatures.CatchUpReports"/>.</summary>
+    CatchUp = 4,
 }

@@ -22,5 +22,11 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
 
     public bool Send(MemberId to, SnapshotPart part) => _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
 
+    public void Send(CatchUp report)
+    {
+        if (Knows(report.Member, PeerFeatures.CatchUpReports))
+            _network.TrySend(report.Member, PeerChannel.Control, _codec.Encode(report));
+    }
+
     public void SendRemoved(MemberId to) => _network.TrySend(to, PeerChannel.Control, _codec.EncodeRemoved(to));
 }

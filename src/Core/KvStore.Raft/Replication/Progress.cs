@@ -196,7 +196,11 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
 /// <summary>The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it answers.</summary>
 public readonly record struct PeerStatus(
-    MemberId Member, bool IsLearner, ReplicationState State, LogIndex Match, LogIndex Next, bool RecentlyActive, int InflightMessages, long InflightBytes);
+    MemberId Member, bool IsLearner, ReplicationState State, LogIndex Match, LogIndex Next, bool RecentlyActive, int InflightMessages, long InflightBytes)
+{
+    /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
+    public bool IsPrompt { get; init; }
+}
 
 /// <summary>How a leader sends to one peer.</summary>
 public enum ReplicationState

@@ -50,13 +50,14 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         foreach (var info in status.Members)
         {
             var peer = status.Peers.FirstOrDefault(other => other.Member == info.Id);
-            response.Members.Add(Of(info, peer, isActive: info.Id == status.Self || (roll?.Answering.Contains(info.Id) ?? peer.RecentlyActive)));
+            var behind = status.CatchingUp.FirstOrDefault(report => report.Member == info.Id);
+            response.Members.Add(Of(info, peer, behind, isActive: info.Id == status.Self || (roll?.Answering.Contains(info.Id) ?? peer.RecentlyActive)));
         }
 
         return new Reply { Body = response.ToByteArray() };
     }
 
-    private static MemberProgress Of(Member info, in PeerStatus peer, bool isActive) => new()
+    private static MemberProgress Of(Member info, in PeerStatus peer, CatchUp? behind, bool isActive) => new()
     {
         Member = info.ToMessage(),
         AutoPromote = info.AutoPromote,
@@ -64,5 +65,6 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         Changing = info.Stage != MemberStage.Settled,
         Active = isActive,
         MatchIndex = peer.Match.Value,
+        CatchingUp = behind is null ? "" : CatchUpLine.Of(behind).ToString(),
     };
 }

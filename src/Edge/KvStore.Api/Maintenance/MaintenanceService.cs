@@ -39,6 +39,7 @@ internal sealed class MaintenanceService(
             StorageVersion = options.StorageVersion,
             DowngradeInfo = new DowngradeInfo { Enabled = status.DowngradeTarget.Length > 0, TargetVersion = status.DowngradeTarget },
             Archive = options.ArchiveStatus?.Invoke(),
+            CatchingUp = { status.CatchingUp.Select(static behind => CatchUpLine.Of(behind).ToString()) },
         };
         if (!status.HasLeader)
             response.Errors.Add(EtcdErrors.NoLeader.Text);

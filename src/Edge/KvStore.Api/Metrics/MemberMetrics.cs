@@ -42,6 +42,7 @@ public sealed class MemberMetrics
     {
         WriteCalls(text);
         WriteServer(text);
+        CatchUpMetrics.Write(text, [.. _node.Status.CatchingUp]);
         WriteStore(text);
         WriteLeases(text);
         WriteWatch(text);

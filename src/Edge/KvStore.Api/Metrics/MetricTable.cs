@@ -169,6 +169,13 @@ public static class MetricTable
         new("kvstore_client_connections", Gauge, "Open connections of clients."),
         new("kvstore_client_connections_max", Gauge, "Connections of clients that the limit of open files leaves room for. Further ones are closed."),
         new("kvstore_stalled_seconds", Gauge, "How long a part of the member has had work without progress; 0 below an election timeout. Label: `part`."),
+        new("kvstore_catch_up_elapsed_seconds", Gauge, "How long a member has been catching up. Labels: `member`, and `stage` (snapshot, installing or log)."),
+        new("kvstore_catch_up_received_bytes", Gauge, "Bytes that a member that is behind has received in its stage, before compression. Label: `member`."),
+        new("kvstore_catch_up_remaining_bytes", Gauge, "Estimated bytes of snapshot and log that a member still needs. Label: `member`."),
+        new("kvstore_catch_up_remaining_entries", Gauge, "Committed entries that a member that is behind does not have. Label: `member`."),
+        new("kvstore_catch_up_remaining_seconds", Gauge, "Estimated time until a member has caught up. Missing unless it is getting nearer. Label: `member`."),
+        new("kvstore_catch_up_bytes_per_second", Gauge, "How fast a member that is behind has received in the last 20 seconds, before compression. Label: `member`."),
+        new("kvstore_catch_up_blocked", Gauge, "Is 1 while a member cannot catch up. Labels: `member`, `reason`."),
         new("kvstore_auth_tokens", Gauge, "Valid authentication tokens."),
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];

@@ -8,11 +8,13 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment QuorumAtRisk = new(nameof(QuorumAtRisk));
     public static readonly Ailment AlarmRaised = new(nameof(AlarmRaised));
     public static readonly Ailment MemberStalled = new(nameof(MemberStalled));
+    public static readonly Ailment MemberCannotCatchUp = new(nameof(MemberCannotCatchUp));
     public static readonly Ailment Unreachable = new(nameof(Unreachable));
     public static readonly Ailment ForeignMember = new(nameof(ForeignMember));
     public static readonly Ailment MemberSick = new(nameof(MemberSick));
     public static readonly Ailment MemberDown = new(nameof(MemberDown));
     public static readonly Ailment MemberNotStarted = new(nameof(MemberNotStarted));
+    public static readonly Ailment MemberCatchingUp = new(nameof(MemberCatchingUp));
     public static readonly Ailment MemberBehind = new(nameof(MemberBehind));
     public static readonly Ailment SpaceLow = new(nameof(SpaceLow));
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
@@ -35,7 +37,8 @@ internal sealed record Ailment(string Name)
     /// <summary>The order of findings with the same severity.</summary>
     public static readonly Ailment[] All =
     [
-        NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, Unreachable, ForeignMember, MemberSick, MemberDown, MemberNotStarted, MemberBehind,
+        NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick, MemberDown, MemberNotStarted,
+        MemberCatchingUp, MemberBehind,
         SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
         FileDescriptorsLow, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases, NoTls, NoAuthentication,
     ];

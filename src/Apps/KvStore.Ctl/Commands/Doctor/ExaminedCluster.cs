@@ -1,3 +1,5 @@
+using KvStore.Node;
+using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -15,6 +17,14 @@ internal sealed record ExaminedCluster(DateTimeOffset Now, IReadOnlyList<Examine
     public IEnumerable<MemberReading> Readings => Members.Count > 0
         ? Members.Where(static member => member.HasAnswered).Select(static member => member.Reading!)
         : Strays.Where(static stray => stray.Id is not null).DistinctBy(static stray => stray.Id);
+
+    /// <summary>Null unless the member is behind. Older releases and etcd say only in their metrics that they send it a snapshot.</summary>
+    public CatchUpLine? CatchUpOf(ulong id) => CatchUpLines.About(id, Readings.Select(static reading => reading.Status))
+        ?? (IsNamedBy("etcd_network_snapshot_send_inflights_total", "To", id) ? new CatchUpLine(new MemberId(id), "is catching up: it receives a snapshot") : null);
+
+    /// <summary>True if any member has a sample above zero with this ID in the label.</summary>
+    public bool IsNamedBy(string metric, string label, ulong id) =>
+        Readings.SelectMany(reading => reading.Metrics?.All(metric) ?? []).Any(sample => sample.Value > 0 && sample.Id(label) == id);
 
     public string NameOf(MemberReading reading) => Members.Count > 0 && reading.Id is { } id ? NameOf(id) : reading.Name.Text;
 

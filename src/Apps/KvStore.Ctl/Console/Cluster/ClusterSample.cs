@@ -58,6 +58,7 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
         ["endpoint"] = state.Endpoint,
         ["error"] = state.Error,
         ["isDenied"] = state.IsDenied,
+        ["catchUp"] = CatchUpLines.About(state.Member.ID, Statuses) is { } line ? new JsonObject { ["text"] = line.Text, ["hasProblem"] = line.HasProblem } : null,
         ["status"] = state.Status is not { } status ? null : new JsonObject
         {
             ["version"] = status.Version,

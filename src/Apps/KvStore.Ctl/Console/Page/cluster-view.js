@@ -27,7 +27,7 @@ export const clusterView = ({ signal }) => {
         const byMember = figure => cluster.members.map(({ id }) =>
             ({ label: memberName(cluster, id), values: samples.map(sample => figure(sample.members[id]) ?? undefined) }));
         const chosen = /** @type {keyof Durations} */ (statistic.value);
-        refresh(now, ...alarms(cluster), ...stalls(cluster), ...archiveProblems(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
+        refresh(now, ...alarms(cluster), ...stalls(cluster), ...catchUps(cluster), ...archiveProblems(cluster), tiles(cluster, rates.at(-1)), card('Members', members(cluster)));
         writes.draw({ times, series: [{ label: 'cluster', values: rates }] });
         sizes.draw({ times, series: byMember(member => member?.size) });
         lag.draw({ times, series: byMember(member => member?.behind) });
@@ -64,6 +64,10 @@ const alarms = cluster => cluster.alarms.map(({ alarm, member }) =>
 /** @param {Cluster} cluster */
 const stalls = cluster => cluster.members.flatMap(({ id, status }) =>
     status?.stall ? [notice('bad', name(memberName(cluster, id)), ` is stalled: ${status.stall}.`)] : []);
+
+/** @param {Cluster} cluster */
+const catchUps = cluster => cluster.members.flatMap(({ id, catchUp }) =>
+    catchUp ? [notice(catchUp.hasProblem ? 'bad' : 'warn', name(memberName(cluster, id)), ` ${catchUp.text}.`)] : []);
 
 /** @param {Cluster} cluster */
 const archiveProblems = cluster => cluster.members.flatMap(({ id, status }) =>
@@ -107,6 +111,7 @@ const members = cluster => table('Members', cluster.members, [
 
 /** @param {Cluster} cluster @param {Member} member */
 function role(cluster, member) {
+    if (member.catchUp) return member.catchUp.hasProblem ? badge('bad', 'Cannot catch up') : badge('warn', 'Catching up');
     if (!member.status) return member.isDenied ? badge('plain', 'Unknown') : badge('bad', 'Unreachable');
     if (member.status.stall) return badge('bad', 'Stalled');
     if (!member.status.hasLeader) return badge('warn', 'No leader');

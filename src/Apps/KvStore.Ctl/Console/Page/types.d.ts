@@ -20,7 +20,10 @@ interface MemberStatus {
     /** These come from the member's metrics, a sample later. */
     release: string | null; reportsCalls: boolean | null; reportsSyncs: boolean | null;
 }
-interface Member { id: Int64; name: string; isLearner: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null }
+interface Member {
+    id: Int64; name: string; isLearner: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null;
+    catchUp: { text: string; hasProblem: boolean } | null;
+}
 interface Durations { mean: number; p99: number }
 interface MemberSample { size: number; behind: number; readMillis: number | null; callMillis: Durations | null; syncMillis: Durations | null }
 interface Sample { number: number; time: number; leader: Int64 | null; revision: Int64 | null; members: Record<Int64, MemberSample | undefined> }

@@ -59,7 +59,11 @@ internal sealed class SnapshotSender(
     public void Tick(Instant now, IOrderedStore store)
     {
         foreach (var outgoing in _active)
+        {
             outgoing.Tick(now);
+            consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotAdvanced(outgoing.To, outgoing.Snapshot.Index, outgoing.BytesAcknowledged)));
+        }
+
         // A member that may never come back must not keep another one waiting.
         if (_waiting.Count > 0 && _active.Count == options.SnapshotSendsMax)
             _active.Find(outgoing => outgoing.IsStalled(now))?.GiveUp();
@@ -118,6 +122,6 @@ internal sealed class SnapshotSender(
         else
             _notBefore[to] = now + options.SnapshotRetryInterval;
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
-        consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, Delivered: failure == CatchUpProblem.None)));
+        consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }
 }

@@ -71,6 +71,10 @@ internal static partial class HealthChecks
                 + "If its log says `history mismatch` or `cluster ID mismatch`, the others refuse its data.");
         }
 
+        // The membership checks report this, and it explains late entries and failed reads.
+        if (reading.Id is { } id && cluster.CatchUpOf(id) is not null)
+            return null;
+
         var committed = cluster.Readings.Max(static other => other.Earlier?.Status?.RaftIndex ?? 0);
         if (reading.Earlier is not null && committed - Math.Min(committed, status!.RaftAppliedIndex) is > EntriesBehindMax and var behind)
         {

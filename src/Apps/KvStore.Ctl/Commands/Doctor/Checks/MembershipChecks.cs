@@ -13,7 +13,7 @@ internal static class MembershipChecks
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
     [
         .. cluster.Strays.Select(stray => OfStray(cluster, stray)),
-        .. cluster.Members.Where(static member => !member.HasAnswered).Select(member => OfAbsent(cluster, member)),
+        .. cluster.Members.Select(member => OfCatchingUp(cluster, member) ?? (member.HasAnswered ? null : OfAbsent(cluster, member))).OfType<Symptom>(),
         .. OfVoters(cluster),
         .. OfReleases(cluster),
     ];
@@ -32,9 +32,25 @@ internal static class MembershipChecks
                 "Correct --endpoints. If clients use this address, stop that server: they see other data there.");
     }
 
+    /// <summary>Such a member opens its client ports only when it has caught up, and a new one has no name until then.</summary>
+    private static Symptom? OfCatchingUp(ExaminedCluster cluster, ExaminedMember member) => cluster.CatchUpOf(member.Member.ID) switch
+    {
+        null => null,
+        { HasProblem: true } line => new(Ailment.MemberCannotCatchUp, Severity.Critical, cluster.NameOf(member.Member.ID), line.Text + ".",
+            "Remove the cause, and stop no other member. The leader goes on trying by itself."),
+        var line => new(Ailment.MemberCatchingUp, Severity.Warning, cluster.NameOf(member.Member.ID), line.Text + ".",
+            "Wait, and stop no other member. A restart of this member or of the leader begins a snapshot again."),
+    };
+
     private static Symptom OfAbsent(ExaminedCluster cluster, ExaminedMember absent)
     {
         var (member, name) = (absent.Member, cluster.NameOf(absent.Member.ID));
+        if (member.ClientURLs.Count == 0 && !IsDown(cluster, absent))
+        {
+            return new(Ailment.MemberCatchingUp, Severity.Warning, name, "is connected to other members, but has not published its client URLs yet.",
+                "Wait: it does that when it has caught up. If this lasts, read the last lines of its log.");
+        }
+
         if (member.Name.Length == 0)
         {
             return new(Ailment.MemberNotStarted, Severity.Warning, name, $"added with the peer URLs {string.Join(',', member.PeerURLs)}, but never started.",
@@ -42,7 +58,7 @@ internal static class MembershipChecks
         }
 
         // A founding member has its name from the beginning, but publishes its client URLs only when it runs.
-        if (member.ClientURLs.Count == 0 && IsDown(cluster, absent))
+        if (member.ClientURLs.Count == 0)
         {
             return new(Ailment.MemberNotStarted, Severity.Warning, name, $"has the peer URLs {string.Join(',', member.PeerURLs)}, but has never joined the others.",
                 "Start it. If it runs or fails, read the last lines of its log; after a restore, check that it was restored, too.");
@@ -56,7 +72,6 @@ internal static class MembershipChecks
 
         var text = absent.Reading switch
         {
-            null when member.ClientURLs.Count == 0 => "has not published its client URLs yet",
             null => $"no usable address among its client URLs ({string.Join(',', member.ClientURLs)})",
             { Id: not null } other => $"another server answers at {other.Name.Text}",
             var failed => $"no answer at {failed.Name.Text} ({failed.Error})",
@@ -64,7 +79,8 @@ internal static class MembershipChecks
         return IsDown(cluster, absent)
             ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", HowToBringBack(cluster, absent))
             : new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
-                "Check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints.");
+                "A member that has just started opens its client ports when it is up to date. "
+                + "Otherwise check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints.");
     }
 
     private static string HowToBringBack(ExaminedCluster cluster, ExaminedMember down)
@@ -90,9 +106,7 @@ internal static class MembershipChecks
     /// </summary>
     private static bool IsDown(ExaminedCluster cluster, ExaminedMember member) =>
         !member.HasAnswered
-        && (member.Reading is { IsSilent: true }
-            || !cluster.Readings.SelectMany(static reading => reading.Metrics?.All("etcd_network_active_peers") ?? [])
-                .Any(link => link.Value > 0 && link.Id("Remote") == member.Member.ID));
+        && (member.Reading is { IsSilent: true } || !cluster.IsNamedBy("etcd_network_active_peers", "Remote", member.Member.ID));
 
     private static IEnumerable<Symptom> OfVoters(ExaminedCluster cluster)
     {
@@ -110,7 +124,7 @@ internal static class MembershipChecks
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",
                 cluster.Members.Any(static member => member.Member.IsLearner)
-                    ? "Start the learner, and let it catch up. If it does not vote then, run `kvctl member promote ID`."
+                    ? "Start the learner if it does not run, and let it catch up. If it does not vote then, run `kvctl member promote ID`."
                     : "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
                     + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.");
         }

@@ -1,0 +1,96 @@
+using KvStore.Primitives;
+using KvStore.Raft;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// The one source of every <see cref="CatchUp"/>. A leader measures the members that are behind once a second, and sends each its result. Any
+/// other member repeats what its leader has sent. Owned by the Consensus lane.
+/// </summary>
+/// <remarks>
+/// A member is behind if it answers, and needs a snapshot or lacks entries that were committed two samples ago. It has caught up when it has
+/// those of the last sample.
+/// </remarks>
+internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSender sender, PublishedStore store)
+{
+    /// <summary>What a version needs in a snapshot beside its pair and a second copy of its key: two revisions, a row of the index and lengths.</summary>
+    private const int VersionBytes = 48;
+
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>A member forgets a report when several have failed to come.</summary>
+    private static readonly TimeSpan _reportLife = 5 * _interval;
+
+    private readonly SortedDictionary<MemberId, CatchUpMeter> _meters = [];
+    private readonly LogSizes _sizes = new();
+    private (LogIndex Last, LogIndex Before) _committed;
+    private IReadOnlyList<CatchUp> _latest = [];
+    private Instant _now;
+    private Instant _due;
+
+    public void OnCommitted(IReadOnlyList<LogEntry> entries) => _sizes.OnCommitted(entries, raft.FirstIndex);
+
+    public void OnReport(MemberId from, CatchUp report)
+    {
+        if (from == raft.Leader)
+            (_latest, _due) = ([report], _now + _reportLife);
+    }
+
+    public void OnSnapshotAdvanced(MemberId to, LogIndex index, long bytes) => MeterOf(to)?.OnSnapshotAdvanced(index, bytes, StoreBytes());
+
+    public void OnSnapshotFinished(MemberId to, LogIndex index, CatchUpProblem outcome) => MeterOf(to)?.OnSnapshotFinished(index, outcome);
+
+    /// <returns>The value of <see cref="NodeStatus.CatchUpReports"/>.</returns>
+    public IReadOnlyList<CatchUp> Tick(Instant now, IReadOnlyList<PeerStatus> peers)
+    {
+        _now = now;
+        if (raft.Role != RaftRole.Leader)
+            _meters.Clear();
+        if (now < _due)
+            return _latest;
+        _due = now + _interval;
+        _latest = peers.Count == 0 ? [] : Measure(peers);
+        _committed = (raft.CommitIndex, _committed.Last);
+        return _latest;
+    }
+
+    private List<CatchUp> Measure(IReadOnlyList<PeerStatus> peers)
+    {
+        var measured = new List<CatchUp>();
+        var running = new List<(MemberId Member, CatchUpMeter Meter)>();
+        foreach (var peer in peers)
+        {
+            var isBehind = peer.Member != raft.Leader && peer.IsPrompt
+                && (peer.State == ReplicationState.Snapshot || CatchUpMeter.PositionOf(peer) < _committed.Before);
+            if ((isBehind ? MeterOf(peer.Member) : _meters.GetValueOrDefault(peer.Member)) is not { } meter)
+                continue;
+            var report = meter.Measure(peer, goal: _committed.Last, StoreBytes(), _now);
+            if (meter.IsAbandoned(_now))
+                continue;
+            measured.Add(report);
+            sender.Send(report);
+            if (report.Stage != CatchUpStage.Done)
+                running.Add((peer.Member, meter));
+        }
+
+        // This also forgets removed members.
+        _meters.Clear();
+        foreach (var (member, meter) in running)
+            _meters.Add(member, meter);
+        return measured;
+    }
+
+    private CatchUpMeter? MeterOf(MemberId member)
+    {
+        if (raft.Role != RaftRole.Leader)
+            return null;
+        return _meters.TryGetValue(member, out var meter) ? meter : _meters[member] = new CatchUpMeter(options, raft, _sizes, _now);
+    }
+
+    /// <summary>An estimate, because only a scan of the whole store could count the bytes of its records.</summary>
+    private long StoreBytes()
+    {
+        var (applied, index) = (store.Applied, store.Applied.Index);
+        return applied.DatabaseBytes + ((index.LiveKeys + index.OldVersions) * (VersionBytes + (index.LiveKeys > 0 ? index.KeyBytes / index.LiveKeys : 0)));
+    }
+}

@@ -1,0 +1,81 @@
+using System.Security.Cryptography;
+using Google.Protobuf;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Ctl.Tests.Consultation;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>A new member gets its snapshot over a slow link, which then breaks. Everything that an operator can look at says so.</summary>
+[Trait("Tier", "e2e")]
+public sealed class CatchingUpTests : IDisposable
+{
+    private const string Ignored = $"{Open},{Slow}";
+    private const string Figures = @"snapshot [0-9.]+ [kM]B of about 20\.\d MB at [0-9.]+ [kM]B/s; \d+ entries behind";
+
+    private readonly TestFolder _folder = new();
+    private readonly CancellationTokenSource _patience = new(TimeSpan.FromMinutes(5));
+
+    public void Dispose()
+    {
+        _patience.Dispose();
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task Replacement_OverALinkThatIsSlowAndBreaks_IsShownEverywhere_AndEndsAfterOneSnapshot()
+    {
+        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2"]);
+        await using var link = new FaultyLink(plain[1].PeerPort);
+        var (endpoint, initial, url) = (plain[0].Endpoint, $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort}", $"http://{link.Endpoint}");
+        using var leader = plain[0].With(initial);
+        using var joiner = plain[1].With($"{initial},m2={url}", $"--initial-advertise-peer-urls={url}", "--initial-cluster-state=existing");
+        leader.Start();
+        await leader.UntilReadyAsync();
+        using var client = ClientOf(leader);
+        for (var i = 0; i < 40; i++)
+            await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(500_000)) });
+        var replace = new CtlRun();
+        var replacing = replace.RunAtAsync($"{endpoint},{joiner.Endpoint}", "member", "replace", "m1", url);
+        await UntilAsync(["MemberNotStarted"], endpoint, Ignored);
+        var id = $"{(await client.Cluster.ListAsync(new())).Members.Single(static member => member.IsLearner).ID:x}";
+
+        link.Set(LinkFault.Trickles);
+        joiner.Start();
+        await UntilLoggedAsync("\"time-left\"", leader, joiner);
+        var slow = await UntilAsync(["MemberCatchingUp"], endpoint, Ignored);
+        slow.TextOf("MemberCatchingUp").Should().MatchRegex($"^{id}: is catching up: {Figures}; \\d+ (s|min) left\\.$");
+        foreach (var format in new[] { "simple", "table", "fields", "json" })
+        {
+            var status = new CtlRun();
+            (await status.RunAtAsync(endpoint, "endpoint", "status", $"-w={format}")).Should().Be(0);
+            status.Output.Should().MatchRegex($"member {id} is catching up: {Figures}");
+        }
+
+        (await client.Maintenance.MetricsAsync()).Should().ContainAll(
+            ((string[])["received_bytes", "remaining_bytes", "remaining_entries", "remaining_seconds", "bytes_per_second"])
+            .Select(name => $"kvstore_catch_up_{name}{{member=\"{id}\"}} ").Append($"kvstore_catch_up_elapsed_seconds{{member=\"{id}\",stage=\"snapshot\"}} "));
+        using var survey = new MemberSurvey(client);
+        var console = new ClusterSample(1, default, await survey.AskAsync(_patience.Token), [], Error: null).State()["members"]![0]!;
+        console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
+        console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
+
+        link.Set(LinkFault.Resets);
+        var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);
+        broken.TextOf("MemberCannotCatchUp").Should().MatchRegex($"^{id}: cannot catch up \\({Figures}\\): the member does not answer");
+        (await client.Maintenance.MetricsAsync()).Should().Contain($"kvstore_catch_up_blocked{{member=\"{id}\",reason=\"no-answer\"}} 1\n");
+        await UntilLoggedAsync("member cannot catch up", leader);
+
+        link.Set(LinkFault.None);
+        (await replacing.WaitAsync(_patience.Token)).Should().Be(0, replace.Errors);
+        replace.Errors.Should().ContainAll($"member {id} cannot catch up (", $"member {id} is catching up: ");
+        leader.Process.Errors.Split("sending database snapshot").Should().HaveCount(2);
+    }
+
+    private async Task UntilLoggedAsync(string text, params ServerProcess[] members)
+    {
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (!members.All(member => member.Process.Errors.Contains(text, StringComparison.Ordinal)))
+            await poll.WaitForNextTickAsync(_patience.Token);
+    }
+}
