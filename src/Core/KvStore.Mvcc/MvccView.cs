@@ -71,6 +71,9 @@ public sealed class MvccView : MvccReader, IDisposable
 
     public override void ExpectList() => _reads.ExpectList();
 
+    /// <summary>Call this before a list waits for its client. The view then holds no buffers, memory tables or files of the store.</summary>
+    public void PauseList() => _reads.Pause();
+
     /// <summary>From now on, copying a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/>, and does not wait.</summary>
     public void StayInMemory() => _reads.StayInMemory();
 

@@ -22,8 +22,8 @@ public sealed record ApiOptions
     public int RequestBytesMax { get; init; } = 1_572_864;
 
     /// <summary>
-    /// Maximum size of one answer in bytes, the same as the state machine's. etcd allows 2 GiB. Here an answer is one array; clients that
-    /// need more can stream the range.
+    /// Maximum size of an answer that is built in one array, the same as the state machine's. A range in key order is sent while it is read,
+    /// and may have 2 GiB, as in etcd.
     /// </summary>
     public int ResponseBytesMax { get; init; } = ApplierOptions.ResponseBytesDefault;
 

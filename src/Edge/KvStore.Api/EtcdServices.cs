@@ -46,7 +46,9 @@ public sealed class EtcdServices : IDisposable
         PeerCalls = new PeerCalls(leader, leases, Corruption, promotion, progress);
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security);
-        var kv = new KvService(node, nodeCalls, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, measures, options);
+        var reads = new KvReads(node, nodeCalls, headers, measures, options);
+        var streams = new RangeStreams(node, reads, headers, measures, options);
+        var kv = new KvService(node, nodeCalls, reads, streams, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, options);
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);

@@ -19,10 +19,10 @@ public sealed record MemoryOptions
     /// <summary>Larger transactions and deletions are refused.</summary>
     public EntryLimits Entries { get; init; } = new();
 
-    /// <summary>The response to a read may have this size before there is memory reserved for it. Many threads read at once.</summary>
-    public int UnreservedResponseBytes { get; init; } = int.MaxValue;
+    /// <summary>A range in key order is read and sent in pieces of this size. Each costs a search in the index and in the store.</summary>
+    public int PieceBytes { get; init; } = 256 << 10;
 
-    /// <summary>The largest response to a read that is built in memory. A larger range in key order is read while it is sent.</summary>
+    /// <summary>The largest response to a read that is built in memory: one that is sorted, a transaction's, or JSON.</summary>
     public int BuiltResponseBytesMax { get; init; } = int.MaxValue;
 
     /// <summary>The largest target size for the chunks of a RangeStream.</summary>

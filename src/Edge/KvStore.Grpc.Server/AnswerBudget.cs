@@ -267,7 +267,7 @@ internal static class AnswerTurns
     /// <summary>The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.</summary>
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
-        var bytesMax = answer is PiecewiseAnswer ? PiecewiseAnswer.TurnBytesMax : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
+        var bytesMax = answer is PiecewiseAnswer pieces ? pieces.TurnBytesMax : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
         return took > QuickTurn || bytes > bytesMax ? Bytes : 2 * bytes <= bytesMax ? 2 * bytes : bytes;
     }
 

@@ -46,11 +46,12 @@ public sealed class EncodedRequest
         static context => new EncodedRequest(context.PayloadAsReadOnlySequence().First));
 }
 
-/// <summary>An answer that is too large for memory. The <see cref="EncodedAnswer.RestBytes"/> after its head are made while it is sent.</summary>
-public abstract class PiecewiseAnswer : EncodedAnswer
+/// <summary>An answer whose <see cref="EncodedAnswer.RestBytes"/> after the body are made while it is sent.</summary>
+/// <param name="pieceBytes">The usual size of a piece.</param>
+public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
 {
-    /// <summary>So much is copied to the connection at once. Each turn waits for a thread, which takes milliseconds on a busy member.</summary>
-    public const int TurnBytesMax = 128 << 10;
+    /// <summary>A quick client gets a whole piece at once. Each turn waits for a thread, which takes milliseconds on a busy member.</summary>
+    internal int TurnBytesMax => pieceBytes;
 
     /// <summary>The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its message.</summary>
     protected internal abstract ValueTask<ReadOnlyMemory<byte>> NextAsync();

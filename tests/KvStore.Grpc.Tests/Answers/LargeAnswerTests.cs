@@ -53,7 +53,7 @@ public sealed class LargeAnswerTests
         }
     }
 
-    private sealed class EmptyPieces : PiecewiseAnswer
+    private sealed class EmptyPieces() : PiecewiseAnswer(128 * KiB)
     {
         protected internal override ValueTask<ReadOnlyMemory<byte>> NextAsync() => default;
     }

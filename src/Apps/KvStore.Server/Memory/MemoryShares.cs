@@ -1,3 +1,4 @@
+using System.Numerics;
 using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
@@ -89,9 +90,10 @@ internal static class MemoryShares
             // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
             WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
             Entries = entries,
-            UnreservedResponseBytes = Part(int.MaxValue, budget.HeapBytes / 512),
+            // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least 250 from 512 MiB on.
+            PieceBytes = 1 << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
             BuiltResponseBytesMax = budget.ResponseBytes(),
-            ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 256),
+            ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
         },
     };
 

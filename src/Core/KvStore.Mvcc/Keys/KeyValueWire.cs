@@ -24,6 +24,11 @@ public static class KeyValueWire
         destination.WriteInt64Field(VersionField, version.Version);
     }
 
+    /// <summary>The size of a pair without its value, in bytes.</summary>
+    public static int SizeOfKeyOnly(ReadOnlySpan<byte> key, in KeyVersion version, bool withLease) =>
+        SizeOfBytes(key) + SizeOfNumber(version.Created.Value) + SizeOfNumber(version.Modified.Main.Value) + SizeOfNumber(version.Version)
+        + (withLease ? SizeOfNumber(version.Lease.Value) : 0);
+
     /// <summary>The size of the encoded pair in bytes. All field numbers are below 16, so every tag is one byte.</summary>
     internal static int SizeOf(ReadOnlySpan<byte> key, in VersionRecord record, ReadOnlySpan<byte> value) =>
         SizeOfBytes(key) + SizeOfNumber(record.Created) + SizeOfNumber(record.Main) + SizeOfNumber(record.Version)

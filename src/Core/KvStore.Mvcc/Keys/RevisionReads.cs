@@ -56,6 +56,13 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         return store.TryGet(key, destination);
     }
 
+    /// <summary>Closes the scan. If the next pair is close to the last one, another is opened at once.</summary>
+    public void Pause()
+    {
+        _scan?.Dispose();
+        _scan = null;
+    }
+
     public void Dispose() => EndScan();
 
     private bool TryStep(ReadOnlySpan<byte> key, ByteWriter destination)
@@ -80,7 +87,6 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private void EndScan()
     {
         _near = 0;
-        _scan?.Dispose();
-        _scan = null;
+        Pause();
     }
 }

@@ -19,7 +19,7 @@ public static class RangeEvaluator
     private const int MoreField = 3;
     private const int CountField = 4;
 
-    /// <summary>The maximum size of a pair's tag and length, or of the fields after the pairs.</summary>
+    /// <summary>The maximum size of a field after the pairs.</summary>
     private const int FieldBytesMax = 16;
 
     /// <summary>Appends the body of a <c>RangeResponse</c>. After an error, ignore everything that was appended.</summary>
@@ -27,13 +27,15 @@ public static class RangeEvaluator
     /// <param name="range">The request, already checked by <see cref="RequestValidator"/>.</param>
     /// <param name="body">The buffer to which the body is appended.</param>
     /// <param name="bytesMax">The maximum number of bytes to append: the caller's limit for one response.</param>
-    public static EtcdError? Evaluate(MvccReader reader, in RangeFields range, ByteWriter body, int bytesMax)
+    public static EtcdError? Evaluate(MvccReader reader, in RangeFields range, ByteWriter body, int bytesMax) =>
+        CheckRevision(reader, range.Revision) ?? Write(reader, range, body, bytesMax);
+
+    /// <summary>Zero and negative numbers mean the latest revision.</summary>
+    internal static EtcdError? CheckRevision(MvccReader reader, Revision revision)
     {
-        if (range.Revision > reader.Current)
+        if (revision > reader.Current)
             return EtcdErrors.FutureRevision;
-        if (range.Revision > Revision.Zero && range.Revision < reader.Compacted)
-            return EtcdErrors.Compacted;
-        return Write(reader, range, body, bytesMax);
+        return revision > Revision.Zero && revision < reader.Compacted ? EtcdErrors.Compacted : null;
     }
 
     /// <summary>
@@ -53,13 +55,19 @@ public static class RangeEvaluator
     internal static bool IsKeyOrder(in RangeFields range) =>
         range.SortOrder == SortOrders.None || (range.SortOrder == SortOrders.Ascend && range.SortTarget == SortTargets.Key);
 
+    /// <summary>Unlike <see cref="IsKeyOrder"/>, this is also true for a sort target without an order.</summary>
+    internal static bool IsSorted(in RangeFields range) => range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
+
+    /// <summary>The revision of a checked range, as a reader takes it.</summary>
+    internal static Revision At(MvccReader reader, in RangeFields range) =>
+        range.Revision > Revision.Zero && range.Revision != reader.Current ? range.Revision : Revision.Zero;
+
     internal static EtcdError? Write(MvccReader reader, in RangeFields range, ByteWriter body, int bytesMax)
     {
-        var at = range.Revision > Revision.Zero && range.Revision != reader.Current ? range.Revision : Revision.Zero;
+        var at = At(reader, range);
         if (!range.CountOnly)
         {
-            var sorted = range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
-            var error = sorted
+            var error = IsSorted(range)
                 ? RangeSort.Write(reader, range, at, body, bytesMax)
                 : WriteInKeyOrder(reader, range, at, body, bytesMax);
             if (error is not null)
@@ -105,57 +113,26 @@ public static class RangeEvaluator
         reader.CopyKeyValue(version, body);
     }
 
+    /// <summary>Measures first, so the buffer grows once, and no value is read for a response that is too large.</summary>
     private static EtcdError? WriteInKeyOrder(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int bytesMax)
     {
-        var start = body.WrittenCount;
-        var left = range.Limit > 0 ? range.Limit : long.MaxValue;
-        var filtered = range.HasRevisionFilters;
         var cursor = reader.Seek(range.Key, range.End, at);
-        while (cursor.MoveNext())
-        {
-            var version = cursor.Version;
-            if (filtered && !Passes(range, version))
-                continue;
-            if (left-- == 0)
-            {
-                WriteMore(body, more: true);
-                break;
-            }
-
-            if (body.WrittenCount - start > bytesMax - version.StoredBytes)
-                return EtcdErrors.ResponseTooLarge;
-            if (!range.KeysOnly && body.Capacity - body.WrittenCount < version.StoredBytes + FieldBytesMax)
-            {
-                // The limit above does not count the tag and length of the last pair.
-                var room = (long)bytesMax - (body.WrittenCount - start) + FieldBytesMax;
-                var rest = BytesFrom(cursor, range, left, room);
-                if (rest > room)
-                    return EtcdErrors.ResponseTooLarge;
-                body.Reserve(rest + (2 * FieldBytesMax));
-            }
-
-            WritePair(reader, range, cursor.Key, version, body);
-        }
-
-        return null;
-    }
-
-    /// <summary>
-    /// The size of the cursor's pair and of up to <paramref name="further"/> more. The index knows it, so the buffer grows once, and each
-    /// value is copied once. The count ends early above <paramref name="bytesMax"/>.
-    /// </summary>
-    private static long BytesFrom(KeyCursor cursor, in RangeFields range, long further, long bytesMax)
-    {
-        long bytes = 0;
-        do
+        if (!cursor.MoveNext())
+            return null;
+        var length = RangeLength.From(cursor, range, Math.Max(bytesMax, 0));
+        if (length.Bytes > Math.Max(bytesMax, 0))
+            return EtcdErrors.ResponseTooLarge;
+        body.Reserve(length.Bytes + (2 * FieldBytesMax));
+        for (var left = length.Pairs; left > 0; cursor.MoveNext())
         {
             var version = cursor.Version;
             if (!Passes(range, version))
                 continue;
-            bytes += 1 + Wire.VarintSize((ulong)version.StoredBytes) + version.StoredBytes;
-            further--;
+            WritePair(reader, range, cursor.Key, version, body);
+            left--;
         }
-        while (further >= 0 && bytes <= bytesMax && cursor.MoveNext());
-        return bytes;
+
+        WriteMore(body, length.HasMore);
+        return null;
     }
 }

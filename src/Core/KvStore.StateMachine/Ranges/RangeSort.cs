@@ -29,13 +29,27 @@ internal static class RangeSort
         for (var i = 0; i < count; i++)
         {
             var pair = pairs[i];
-            if (body.WrittenCount - start > bytesMax - pair.Version.StoredBytes)
+            var key = bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength);
+            if (body.WrittenCount - start > bytesMax - RangeLength.OfPair(range, key, pair.Version))
                 return EtcdErrors.ResponseTooLarge;
-            RangeEvaluator.WritePair(reader, range, bytes.WrittenSpan.Slice(pair.KeyStart, pair.KeyLength), pair.Version, body);
+            RangeEvaluator.WritePair(reader, range, key, pair.Version, body);
         }
 
         RangeEvaluator.WriteMore(body, limited);
         return null;
+    }
+
+    /// <summary>A limit that <see cref="Write"/> does not exceed, with the response or with what it collects. No value is read.</summary>
+    public static long BytesAtMost(MvccReader reader, in RangeFields range)
+    {
+        var all = range with { Limit = 0 };
+        var sent = RangeLength.Of(reader, all);
+        var limit = range.Limit > 0 ? Math.Min(range.Limit, sent.Pairs) : sent.Pairs;
+        var collected = Math.Min(sent.Pairs, (2 * (limit + 1)) + SurplusMin);
+        var copied = range.SortTarget == SortTargets.Value ? RangeLength.Of(reader, all with { KeysOnly = false }) : range.KeysOnly ? sent : default;
+        return Math.Max(collected * Unsafe.SizeOf<Pair>(), Math.Max(AtMost(sent, limit), AtMost(copied, collected)));
+
+        static long AtMost(in RangeLength length, long pairs) => Math.Min(length.Bytes, pairs * length.PairBytesMax);
     }
 
     private static EtcdError? Collect(MvccReader reader, in RangeFields range, Revision at, List<Pair> pairs, ref ByteWriter bytes, int bytesMax)

@@ -72,39 +72,6 @@ public sealed class RangeStream
         return null;
     }
 
-    /// <summary>True if the response has pairs, in key order and without filters.</summary>
-    public static bool CanMeasure(in RangeFields range) =>
-        range.SortTarget == SortTargets.Key && !range.CountOnly && RequestValidator.CheckStream(range) is null;
-
-    /// <summary>
-    /// Computes the length of all chunks together, and of the largest pair, from the index. Call this before the first chunk of a range in
-    /// key order. It fixes the revision.
-    /// </summary>
-    public EtcdError? Measure(MvccReader reader, out long bytes, out int pairBytesMax)
-    {
-        Check.That(_served == 0 && _sortTarget == SortTargets.Key && !_countOnly, "only a whole stream of pairs in key order is measured");
-        (bytes, pairBytesMax) = (0, 0);
-        if (Begin(reader) is { } error)
-            return error;
-        var small = new ByteWriter();
-        var cursor = reader.Seek(_next, _end, At(reader));
-        for (var left = _left; left > 0 && cursor.MoveNext(); left--)
-        {
-            var version = cursor.Version;
-            if (_keysOnly)
-                RangeEvaluator.WritePair(reader, new RangeFields { KeysOnly = true }, cursor.Key, version, small);
-            var pair = _keysOnly ? small.WrittenCount : 1 + Wire.VarintSize((ulong)version.StoredBytes) + version.StoredBytes;
-            (bytes, pairBytesMax) = (bytes + pair, Math.Max(pairBytesMax, pair));
-            small.Clear();
-        }
-
-        var count = reader.Count(_next, _end, At(reader));
-        RangeEvaluator.WriteMore(small, count > _left);
-        RangeEvaluator.WriteCount(small, count);
-        bytes += small.WrittenCount;
-        return null;
-    }
-
     private EtcdError? Begin(MvccReader reader)
     {
         if (HeaderRevision == Revision.Zero)

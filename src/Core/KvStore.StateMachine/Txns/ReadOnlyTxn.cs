@@ -7,6 +7,9 @@ namespace KvStore.StateMachine;
 /// <summary>Answers a transaction with only ranges (<see cref="TxnClassification.IsReadOnly"/>) from a view, without the log.</summary>
 public static class ReadOnlyTxn
 {
+    /// <summary>More than the header, the count and the lengths around one range.</summary>
+    private const int AroundRangeBytesMax = 64;
+
     /// <summary>
     /// Appends the body of the <c>TxnResponse</c>. After an error, ignore everything that was appended. <paramref name="reads"/> is the number
     /// of comparisons and ranges.
@@ -35,6 +38,17 @@ public static class ReadOnlyTxn
         }
 
         return null;
+    }
+
+    /// <summary>A limit with which <see cref="Evaluate"/> does not find the response too large, whichever branch runs. No value is read.</summary>
+    public static long BytesToBuild(MvccReader reader, in TxnFields txn) => Math.Max(BytesToBuild(reader, txn.Success), BytesToBuild(reader, txn.Failure));
+
+    private static long BytesToBuild(MvccReader reader, FieldCursor ops)
+    {
+        long bytes = 0;
+        foreach (var encoded in ops)
+            bytes += TryReadRange(encoded, out var range) ? AroundRangeBytesMax + RangeLength.BytesToBuild(reader, range) : 0;
+        return bytes;
     }
 
     private static EtcdError? CheckRanges(MvccReader reader, FieldCursor ops)

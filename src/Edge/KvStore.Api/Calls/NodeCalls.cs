@@ -25,6 +25,7 @@ public sealed class NodeCalls
     private readonly IPeerCalls _peers;
     private readonly ApiOptions _options;
     private readonly StoreMerges _merges;
+    private int _sweepWaiters;
 
     public NodeCalls(IKvNode node, PendingCalls calls, RequestIds ids, IPeerCalls peers, ApiOptions options, CallerSecurity security)
     {
@@ -42,6 +43,9 @@ public sealed class NodeCalls
 
     /// <summary>Finds out who sent a call.</summary>
     internal CallerIdentity Identity { get; }
+
+    /// <summary>True while a client waits for the sweep of a compaction.</summary>
+    internal bool IsSweepAwaited => Volatile.Read(ref _sweepWaiters) > 0;
 
     /// <summary>Proposes a request on behalf of the caller. The client's bytes are copied only once on their way into the log.</summary>
     public ValueTask<Reply> ProposeAsync(GrpcCall call, CommandKind kind, ReadOnlySpan<byte> request)
@@ -77,7 +81,8 @@ public sealed class NodeCalls
         call?.MayHaveEffect = true;
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
-        return Await(call, id, reply, mayBeProlonged: kind == CommandKind.Compaction);
+        var isPhysical = kind == CommandKind.Compaction && CompactionFields.TryRead(request, out var compaction) && compaction.IsPhysical;
+        return isPhysical && call is not null ? AwaitSweepAsync(call, id, reply) : Await(call, id, reply, mayBeProlonged: kind == CommandKind.Compaction);
     }
 
     private static ReadOnlySpan<byte> Encode(in Caller caller)
@@ -102,7 +107,7 @@ public sealed class NodeCalls
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, EtcdErrors.TooManyRequests);
-        return Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv or NodeRequest.AwaitSweepRequest);
+        return request is NodeRequest.AwaitSweepRequest ? AwaitSweepAsync(call, id, reply) : Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv);
     }
 
     /// <summary>As <see cref="AskAsync(GrpcCall, NodeRequest)"/>, for a caller that is no client.</summary>
@@ -132,6 +137,19 @@ public sealed class NodeCalls
         finally
         {
             _merges.Remove(id);
+        }
+    }
+
+    private async ValueTask<Reply> AwaitSweepAsync(GrpcCall? call, RequestId id, ValueTask<Reply> reply)
+    {
+        Interlocked.Increment(ref _sweepWaiters);
+        try
+        {
+            return await Await(call, id, reply, mayBeProlonged: true).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _sweepWaiters);
         }
     }
 

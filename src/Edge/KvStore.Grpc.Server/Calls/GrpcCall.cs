@@ -21,6 +21,9 @@ namespace KvStore.Grpc.Server;
 /// </remarks>
 public class GrpcCall : IHttpRequestLifetimeFeature
 {
+    /// <summary>An answer up to this size fits into the buffer of its connection, so it never waits for memory.</summary>
+    public const int SmallAnswerBytes = AnswerTurns.Bytes;
+
     private readonly GrpcMiddleware _middleware;
     private readonly HttpContext _http;
     private readonly string _contentType;
@@ -185,6 +188,13 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     {
         Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp, limit, CancellationToken).ConfigureAwait(false);
         return Answer is not null;
+    }
+
+    /// <summary>Gives back the memory that an answer of this size does not need.</summary>
+    public void ShrinkAnswer(long bytes)
+    {
+        if (Answer is not null)
+            _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }
 
     /// <summary>Gives back the memory of an answer that turned out too small, before the call waits for more.</summary>

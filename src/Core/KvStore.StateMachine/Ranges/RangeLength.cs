@@ -1,0 +1,52 @@
+using KvStore.Mvcc;
+using KvStore.Primitives;
+
+namespace KvStore.StateMachine;
+
+/// <summary>
+/// The encoded pairs of a response, measured from the index alone: no value is read. Pure; any thread that may use the reader.
+/// </summary>
+/// <param name="Pairs">The number of pairs.</param>
+/// <param name="Bytes">Their length, with tags and lengths.</param>
+/// <param name="PairBytesMax">The length of the largest one.</param>
+/// <param name="HasMore">True if the limit leaves pairs out.</param>
+public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesMax, bool HasMore)
+{
+    /// <summary>The pairs that the range has in key order. Empty if its revision cannot be read.</summary>
+    public static RangeLength Of(MvccReader reader, in RangeFields range)
+    {
+        if (range.CountOnly || RangeEvaluator.CheckRevision(reader, range.Revision) is not null)
+            return default;
+        var cursor = reader.Seek(range.Key, range.End, RangeEvaluator.At(reader, range));
+        return cursor.MoveNext() ? From(cursor, range, long.MaxValue) : default;
+    }
+
+    /// <summary>A limit with which <see cref="RangeEvaluator.Evaluate"/> does not find the range too large.</summary>
+    public static long BytesToBuild(MvccReader reader, in RangeFields range) =>
+        RangeEvaluator.IsSorted(range) ? RangeSort.BytesAtMost(reader, range) : Of(reader, range).Bytes;
+
+    /// <summary>Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does not move.</summary>
+    internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
+    {
+        var (pairs, bytes, pairBytesMax) = (0L, 0L, 0);
+        do
+        {
+            var version = cursor.Version;
+            if (!RangeEvaluator.Passes(range, version))
+                continue;
+            if (range.Limit > 0 && pairs == range.Limit)
+                return new RangeLength(pairs, bytes, pairBytesMax, HasMore: true);
+            var pair = OfPair(range, range.KeysOnly ? cursor.Key : default, version);
+            (pairs, bytes, pairBytesMax) = (pairs + 1, bytes + pair, Math.Max(pairBytesMax, pair));
+        }
+        while (bytes <= bytesMax && cursor.MoveNext());
+        return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false);
+    }
+
+    /// <summary>What <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for a pair without its value.</summary>
+    internal static int OfPair(in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version)
+    {
+        var bytes = range.KeysOnly ? KeyValueWire.SizeOfKeyOnly(key, version, withLease: range.SortTarget == SortTargets.Value) : version.StoredBytes;
+        return 1 + Wire.VarintSize((ulong)bytes) + bytes;
+    }
+}

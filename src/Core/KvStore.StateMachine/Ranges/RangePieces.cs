@@ -1,0 +1,99 @@
+using KvStore.Mvcc;
+using KvStore.Primitives;
+using KvStore.Protocol;
+
+namespace KvStore.StateMachine;
+
+/// <summary>
+/// The body of one <c>RangeResponse</c> in key order, written in pieces. Its length is known before the first value is read, so it can
+/// be sent while it is read. Between two pieces, only a key and a revision are kept. One caller at a time.
+/// </summary>
+public sealed class RangePieces
+{
+    /// <summary>The fields after the pairs: more and count.</summary>
+    private const int EndBytesMax = 16;
+
+    private readonly ReadOnlyMemory<byte> _request;
+    private readonly ByteWriter _end = new(2 * EndBytesMax);
+    private byte[] _next;
+    private long _pairsLeft;
+
+    private RangePieces(MvccReader reader, ReadOnlyMemory<byte> request, in RangeFields range)
+    {
+        (_request, _next) = (request, range.Key.ToArray());
+        HeaderRevision = reader.Current;
+        Revision = range.Revision > Revision.Zero ? range.Revision : reader.Current;
+        var length = RangeLength.Of(reader, range);
+        RangeEvaluator.WriteMore(_end, length.HasMore);
+        RangeEvaluator.WriteCount(_end, reader.Count(range.Key, range.End, Revision));
+        (_pairsLeft, BytesLeft, PairBytesMax) = (length.Pairs, length.Bytes + _end.WrittenCount, length.PairBytesMax);
+    }
+
+    /// <summary>The store's revision when the range was measured.</summary>
+    public Revision HeaderRevision { get; }
+
+    /// <summary>The revision that is read.</summary>
+    public Revision Revision { get; }
+
+    /// <summary>The length of all pieces that are not written yet.</summary>
+    public long BytesLeft { get; private set; }
+
+    public int PairBytesMax { get; }
+
+    /// <summary>True if the response has pairs in key order.</summary>
+    public static bool CanAnswer(ReadOnlySpan<byte> request) =>
+        RangeFields.TryRead(request, out var range) && !range.CountOnly && !RangeEvaluator.IsSorted(range);
+
+    /// <summary>Measures a request for which <see cref="CanAnswer"/> is true. Its memory must not change until the last piece.</summary>
+    public static EtcdError? Measure(MvccReader reader, ReadOnlyMemory<byte> request, out RangePieces? pieces)
+    {
+        var range = Fields(request);
+        var error = RangeEvaluator.CheckRevision(reader, range.Revision);
+        pieces = error is null ? new RangePieces(reader, request, range) : null;
+        return error;
+    }
+
+    /// <summary>
+    /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another reader that has
+    /// <see cref="Revision"/>.
+    /// </summary>
+    public void Next(MvccReader reader, ByteWriter body, int bytesMax)
+    {
+        var start = body.WrittenCount;
+        body.Reserve(Math.Min(BytesLeft + EndBytesMax, Math.Max(bytesMax, PairBytesMax + EndBytesMax)));
+        WritePairs(reader, body, start + bytesMax - EndBytesMax);
+        if (_pairsLeft == 0)
+            body.Write(_end.WrittenSpan);
+        BytesLeft -= body.WrittenCount - start;
+        Check.That(_pairsLeft == 0 ? BytesLeft == 0 : BytesLeft > 0, "the pieces of a range have the measured length");
+    }
+
+    private void WritePairs(MvccReader reader, ByteWriter body, int endMax)
+    {
+        var range = Fields(_request);
+        var start = body.WrittenCount;
+        var cursor = reader.Seek(_next, range.End, Revision);
+        while (_pairsLeft > 0)
+        {
+            Check.That(cursor.MoveNext(), "a range has the measured pairs");
+            var version = cursor.Version;
+            if (!RangeEvaluator.Passes(range, version))
+                continue;
+            if (body.WrittenCount > start && RangeLength.OfPair(range, cursor.Key, version) > endMax - body.WrittenCount)
+            {
+                _next = cursor.Key.ToArray();
+                return;
+            }
+
+            RangeEvaluator.WritePair(reader, range, cursor.Key, version, body);
+            _pairsLeft--;
+        }
+    }
+
+    private static RangeFields Fields(ReadOnlyMemory<byte> request)
+    {
+        var read = RangeFields.TryRead(request.Span, out var range);
+        Check.That(read, "a checked range can be read");
+        return range;
+    }
+}

@@ -1,0 +1,202 @@
+using Grpc.Core;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol;
+using KvStore.StateMachine;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. Any other is first measured from the index,
+/// and then waits for its memory: for one piece if it can be sent while it is read, otherwise for all of it.
+/// </summary>
+internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+{
+    /// <summary>The largest message that gRPC's libraries take.</summary>
+    private const int MessageBytesMax = int.MaxValue;
+
+    private readonly DiskTurns _disk = new(options);
+
+    public ReadAuthorizer Authorizer { get; } = new(node, calls.Identity);
+
+    public ByteWriterPool Bodies { get; } = new();
+
+    /// <summary>Answers a request that was checked.</summary>
+    public async Task<EncodedAnswer> AnswerAsync(ReadKind kind, ReadOnlyMemory<byte> request, bool isSerializable, ServerCallContext context)
+    {
+        var call = GrpcCall.Of(context);
+        if (!isSerializable && await ConfirmAsync(call).ConfigureAwait(false) is { Error: { } unconfirmed })
+            return context.Refuse(unconfirmed);
+        var authorization = await Authorizer.PermitAsync(call, kind, request).ConfigureAwait(false);
+        if (authorization.Error is { } denied)
+            return context.Refuse(denied);
+
+        var read = await BuildAsync(call, kind, request, GrpcCall.SmallAnswerBytes).ConfigureAwait(false);
+        measures.OnRead(read.Reads);
+        if (read.Error == EtcdErrors.ResponseTooLarge)
+        {
+            // The caller of a call in memory collects the whole response.
+            var hasPieces = kind == ReadKind.Range && call.Origin == call.Http && RangePieces.CanAnswer(request.Span);
+            read = hasPieces
+                ? await BeginPiecesAsync(call, request).ConfigureAwait(false)
+                : await BuildLargeAsync(call, kind, request).ConfigureAwait(false);
+        }
+
+        if ((read.Error ?? await Authorizer.StillPermitsAsync(call, authorization, kind, request).ConfigureAwait(false)) is { } error)
+            return context.Refuse(error);
+        if (kind == ReadKind.Txn)
+            EtcdCall.Of(call).FailedBranches = TxnBranches.Failed(read.Answer.Body.Span);
+        options.Audit?.OnRead(call, read.Revision);
+        return read.Answer;
+    }
+
+    /// <summary>A learner has no vote, so it answers only serializable reads, from its own data.</summary>
+    public ValueTask<Reply> ConfirmAsync(GrpcCall call) => node.Status switch
+    {
+        { AnswersAlone: true } => new(default(Reply)),
+        { IsLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
+        _ => calls.AskAsync(call, NodeRequest.ReadIndex),
+    };
+
+    /// <summary>Waits until the call may hold so many bytes of its response.</summary>
+    public async ValueTask<EtcdError?> HoldAsync(GrpcCall call, long bytes) =>
+        call.CanHoldAnswer(bytes) || await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false) ? null : EtcdErrors.TooManyRequests;
+
+    /// <summary>Reads a part of a response when it has its turn at the disk.</summary>
+    public async ValueTask<EtcdError?> ReadInTurnAsync(GrpcCall call, Func<EtcdError?> read)
+    {
+        if (!await _disk.TakeAsync(call).ConfigureAwait(false))
+            return EtcdErrors.Timeout;
+        try
+        {
+            return RefusalAsCorrupt() ?? read();
+        }
+        finally
+        {
+            _disk.GiveBack();
+        }
+    }
+
+    private async ValueTask<Read> BeginPiecesAsync(GrpcCall call, ReadOnlyMemory<byte> request)
+    {
+        var first = node.OpenView();
+        RangePieces? pieces = null;
+        RangeView? view = null;
+        try
+        {
+            if (RangePieces.Measure(first, request, out pieces) is { } unreadable)
+                return new Read(unreadable);
+            view = new RangeView(first, pieces!, node, calls, options.Time);
+            call.Http.Response.RegisterForDispose(view);
+        }
+        finally
+        {
+            if (view is null)
+                first.Dispose();
+        }
+
+        var (head, pieceBytes) = (headers.Encoded(pieces!.HeaderRevision), options.Memory.PieceBytes);
+        if (head.Length + pieces.BytesLeft > MessageBytesMax)
+            return new Read(TooLarge(head.Length + pieces.BytesLeft, MessageBytesMax));
+        if (await HoldAsync(call, Math.Min(pieces.BytesLeft, Math.Max(pieceBytes, pieces.PairBytesMax))).ConfigureAwait(false) is { } refused)
+            return new Read(refused);
+        var range = new LargeRange(pieces, Bodies, pieceBytes, piece => ReadInTurnAsync(call, () => view.Next(piece, pieceBytes))) { Head = head };
+        return new Read(await range.BeginAsync().ConfigureAwait(false)) { Answer = range, Revision = pieces.HeaderRevision };
+    }
+
+    /// <summary>No view is held while the call waits for memory. If the keys grow much meanwhile, it waits again for more.</summary>
+    private async ValueTask<Read> BuildLargeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
+    {
+        // The JSON gateway needs several copies.
+        var bytesMax = Math.Min(options.ResponseBytesMax, options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2));
+        for (var bytes = 0; bytes < bytesMax; call.DropAnswer())
+        {
+            bytes = (int)Math.Min(Math.Max(BytesToBuild(kind, request.Span) / 8 * 9, 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes)), bytesMax);
+            if (await HoldAsync(call, bytes).ConfigureAwait(false) is { } refused)
+                return new Read(refused);
+            var read = await BuildAsync(call, kind, request, bytes).ConfigureAwait(false);
+            if (read.Error == EtcdErrors.ResponseTooLarge)
+                continue;
+            call.ShrinkAnswer(read.Answer.Body.Length);
+            return read;
+        }
+
+        return new Read(bytesMax < options.ResponseBytesMax ? KvStoreErrors.ResponseBeyondMemory : TooLarge(BytesToBuild(kind, request.Span), bytesMax));
+    }
+
+    private long BytesToBuild(ReadKind kind, ReadOnlySpan<byte> request)
+    {
+        using var view = node.OpenView();
+        return kind switch
+        {
+            ReadKind.Range when RangeFields.TryRead(request, out var range) => RangeLength.BytesToBuild(view, range),
+            ReadKind.Txn when TxnFields.TryRead(request, out var txn) => ReadOnlyTxn.BytesToBuild(view, txn),
+            _ => 0,
+        };
+    }
+
+    private ValueTask<Read> BuildAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax) =>
+        _disk.TryTake() ? new(BuildInTurn(kind, request.Span, bytesMax)) : BuildWithoutTurnAsync(call, kind, request, bytesMax);
+
+    private Read BuildInTurn(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
+    {
+        try
+        {
+            return Build(kind, request, bytesMax, mayUseDisk: true);
+        }
+        finally
+        {
+            _disk.GiveBack();
+        }
+    }
+
+    /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
+    private async ValueTask<Read> BuildWithoutTurnAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax)
+    {
+        try
+        {
+            return Build(kind, request.Span, bytesMax, mayUseDisk: false);
+        }
+        catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
+        {
+            return await _disk.TakeAsync(call).ConfigureAwait(false) ? BuildInTurn(kind, request.Span, bytesMax) : new Read(EtcdErrors.Timeout);
+        }
+    }
+
+    /// <summary>Closes the view before the answer is sent, so that a slow client does not keep old data in the store.</summary>
+    private Read Build(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax, bool mayUseDisk)
+    {
+        using var view = node.OpenView();
+        if (!mayUseDisk)
+            view.StayInMemory();
+        var (body, reads) = (Bodies.Rent(), 1);
+        var error = RefusalAsCorrupt() ?? kind switch
+        {
+            ReadKind.Range when RangeFields.TryRead(request, out var range) => RangeEvaluator.Evaluate(view, range, body, bytesMax),
+            ReadKind.Txn when TxnFields.TryRead(request, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, bytesMax, out reads),
+            _ => EtcdErrors.MalformedRequest,
+        };
+        if (error is null)
+            return new Read(null) { Answer = new PooledAnswer(Bodies, body) { Head = headers.Encoded(view.Current) }, Revision = view.Current, Reads = reads };
+        Bodies.Return(body);
+        return new Read(error) { Reads = reads };
+    }
+
+    private EtcdError? RefusalAsCorrupt() => node.Applied.IsSuspected(node.Status.Self) ? EtcdErrors.Corrupt : null;
+
+    private static EtcdError TooLarge(long bytes, int bytesMax) =>
+        EtcdErrors.ResponseTooLarge with { Text = FormattableString.Invariant($"{EtcdErrors.ResponseTooLarge.Text} ({bytes} vs. {bytesMax})") };
+
+    /// <summary>An answer with its header, or an error.</summary>
+    private readonly record struct Read(EtcdError? Error)
+    {
+        public EncodedAnswer Answer { get; init; } = EncodedAnswer.None;
+
+        public Revision Revision { get; init; }
+
+        /// <summary>The ranges and comparisons, for metrics.</summary>
+        public int Reads { get; init; }
+    }
+}

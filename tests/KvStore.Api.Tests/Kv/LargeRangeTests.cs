@@ -1,0 +1,148 @@
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Grpc.Server;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>A list of 2 MB, with memory for 1 MB of answers, on a real node.</summary>
+public sealed class LargeRangeTests : IAsyncLifetime
+{
+    private const int Keys = 100;
+    private const int PieceBytes = 64 << 10;
+
+    private static readonly RangeRequest _list = new() { Key = Bytes("k"), RangeEnd = Bytes("l") };
+
+    private readonly ManualTime _time = new();
+    private AnswerBudget _budget = null!;
+    private SingleNode _node = null!;
+    private ApiHost _host = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        var options = new ApiOptions { Time = _time, SweepInterval = Timeout.InfiniteTimeSpan, Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes } };
+        var calls = new PendingCalls(options);
+        (_budget, _node) = (new AnswerBudget(1 << 20, _time), new SingleNode(calls));
+        _host = await ApiHost.ServeAsync(_node, calls, options, answers: _budget);
+        await WriteAllAsync('a');
+    }
+
+    public async ValueTask DisposeAsync() => await _host.DisposeAsync();
+
+    [Fact]
+    public async Task SlowReaders_HoldOnePieceEach_AndDelayNobody()
+    {
+        using var first = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        using var filtered = await PausedCall.BeginAsync(_host, "KV/Range", new RangeRequest(_list) { MinModRevision = 1 });
+        _budget.HeldBytes.Should().Be(2 * 2 * PieceBytes);
+        using var stream = await PausedCall.BeginAsync(_host, "KV/RangeStream", _list);
+
+        var other = await _host.CallAsync<RangeResponse>("KV/Range", _list);
+
+        other.Kvs.Should().HaveCount(Keys);
+        RangeResponse.Parser.ParseFrom(await first.FinishAsync()).Should().Be(other);
+        RangeResponse.Parser.ParseFrom(await filtered.FinishAsync()).Should().Be(other);
+    }
+
+    [Theory]
+    [InlineData(RangeRequest.Types.SortOrder.None)]
+    [InlineData(RangeRequest.Types.SortOrder.Descend)]
+    public async Task LargeRange_CountsOnce(RangeRequest.Types.SortOrder order)
+    {
+        var before = Ranges();
+        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { SortOrder = order })).Kvs.Should().HaveCount(Keys);
+        Ranges().Should().Be(before + 1);
+    }
+
+    [Fact]
+    public async Task Range_AboveTheLimitOfBuiltAnswers_IsSentInKeyOrder()
+    {
+        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = _time, ResponseBytesMax = 100_000 });
+        for (var key = 0; key < 10; key++)
+            host.Member.Apply(CommandKind.Put, KvServiceTests.Put($"k{key}", new string('v', 20_000)));
+
+        (await host.CallAsync<RangeResponse>("KV/Range", _list)).Kvs.Should().HaveCount(10);
+        (await host.RefusalAsync("KV/Range", new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend }))
+            .Should().Be("ResourceExhausted: grpc: trying to send message larger than max (200180 vs. 100000)");
+    }
+
+    [Fact]
+    public async Task SlowReader_OutlastsACompaction()
+    {
+        var expected = await _host.CallAsync<RangeResponse>("KV/Range", _list);
+        using var slow = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        await CompactAsync(await WriteAllAsync('b'), physical: false);
+        _time.Run(seconds: 30);
+
+        RangeResponse.Parser.ParseFrom(await slow.FinishAsync()).Should().Be(expected);
+    }
+
+    [Fact]
+    public async Task FrozenReader_DelaysTheSweep_ForAMinute()
+    {
+        using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        await CompactAsync(await WriteAllAsync('b'), physical: false);
+        var retained = _node.Node.Applied.RetainedBytes;
+
+        await RunUntilAsync(() => _node.Node.Applied.RetainedBytes < retained, secondsMax: 10_000);
+
+        (await frozen.FinishAsync()).Should().BeNull();
+    }
+
+    /// <summary>Only a compaction beyond the list's revision ends the list.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task FrozenReader_GivesWay_ToACallThatWaitsForTheSweep(bool isBeyond)
+    {
+        var listed = await WriteAllAsync('b');
+        using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        var later = await WriteAllAsync('c');
+
+        var compaction = CompactAsync(isBeyond ? later : listed, physical: true);
+        await MemoryTrail.UntilAsync(() => CompactedRevision() > 0);
+        await RunUntilAsync(() => compaction.IsCompleted, secondsMax: 30);
+
+        await compaction;
+        (await frozen.FinishAsync() is null).Should().Be(isBeyond);
+    }
+
+    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+
+    /// <summary>A timer does nothing while a piece is read, so the clock goes on until the condition holds.</summary>
+    private Task RunUntilAsync(Func<bool> holds, int secondsMax) => MemoryTrail.UntilAsync(() =>
+    {
+        _time.Run(seconds: secondsMax-- > 0 ? 1 : 0);
+        return holds();
+    });
+
+    private long CompactedRevision()
+    {
+        using var view = _node.Node.OpenView();
+        return view.Compacted.Value;
+    }
+
+    private Task<CompactionResponse> CompactAsync(long revision, bool physical) =>
+        _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = revision, Physical = physical });
+
+    private async Task<long> WriteAllAsync(char letter)
+    {
+        long revision = 0;
+        foreach (var keys in Enumerable.Range(0, Keys).Chunk(50))
+        {
+            var puts = keys.Select(key => new RequestOp { RequestPut = KvServiceTests.Put($"k{key:d3}", new string(letter, 20_000)) });
+            revision = (await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } })).Header.Revision;
+        }
+
+        return revision;
+    }
+
+    private long Ranges()
+    {
+        var text = new PrometheusText();
+        _host.Services.Metrics.WriteTo(text);
+        var line = text.ToString().Split('\n').Single(static line => line.StartsWith("etcd_mvcc_range_total ", StringComparison.Ordinal));
+        return long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
+    }
+}
