@@ -260,7 +260,10 @@ public sealed record NodeOptions
     public int SnapshotSendsMax { get; init; } = 4;
 
     /// <summary>The maximum number of store copies for callers of the Snapshot rpc. Each copy keeps old files on disk.</summary>
-    public int StoreCopiesMax { get; init; } = 4;
+    public int StoreCopiesMax { get; init; } = StoreCopiesDefault;
+
+    /// <summary>The default of <see cref="StoreCopiesMax"/>.</summary>
+    public const int StoreCopiesDefault = 4;
 
     /// <summary>
     /// The size of one chunk in bytes on a fast link, before compression. Large enough to hide the time of an acknowledgement, and small enough

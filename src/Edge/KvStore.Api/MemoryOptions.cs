@@ -27,4 +27,7 @@ public sealed record MemoryOptions
 
     /// <summary>The largest target size for the chunks of a RangeStream.</summary>
     public int ChunkBytesMax { get; init; } = int.MaxValue;
+
+    /// <summary>The number of snapshots that are sent to clients at once. The node must allow as many copies of its store.</summary>
+    public int SnapshotsMax { get; init; } = NodeOptions.StoreCopiesDefault;
 }

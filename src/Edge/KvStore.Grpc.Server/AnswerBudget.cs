@@ -1,13 +1,17 @@
-using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Grpc.Server;
 
 /// <summary>
 /// Limits the memory of large answers that wait for their clients to read them. Otherwise, many clients that request much data and do not
-/// read it could use up all memory. When the budget is used up, further large answers wait for memory, and calls whose clients read nothing
-/// are ended. Small answers are not counted, because they fit into the connection's own buffer. Any thread.
+/// read it could use up all memory. Small answers are not counted, because they fit into the connection's own buffer. Any thread.
 /// </summary>
+/// <remarks>
+/// An answer that does not fit waits. Three rules keep a slow client from making others fail (ADR 0063):
+/// 1. A connection gets no more while it holds as much as is free, so it waits for its own answers and leaves room for others.
+/// 2. A connection that holds nothing passes the queue if its answer fits.
+/// 3. If a call of another connection still has to wait for <see cref="Patience"/>, slow answers are ended until it fits.
+/// </remarks>
 public sealed class AnswerBudget
 {
     /// <summary>The budget is a quarter of the heap. Building the answers needs as much again, and the garbage collector needs free memory.</summary>
@@ -20,6 +24,7 @@ public sealed class AnswerBudget
     private readonly long _bytesMax;
     private readonly LinkedList<Waiter> _waiting = [];
     private readonly HashSet<HeldAnswer> _held = [];
+    private readonly Dictionary<string, long> _connectionBytes = new(StringComparer.Ordinal);
     private ITimer? _look;
     private bool _willLook;
     private long _heldBytes;
@@ -36,6 +41,12 @@ public sealed class AnswerBudget
     /// within a second.
     /// </summary>
     public static TimeSpan StallMax { get; } = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// An answer that has waited so long for its client is slow, and a call waits so long for slow answers. With the two seconds of
+    /// <see cref="UnreadAnswer"/>, that is below the five seconds that etcdctl waits.
+    /// </summary>
+    public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Memory of all counted answers.</summary>
     public long HeldBytes => Volatile.Read(ref _heldBytes);
@@ -64,7 +75,7 @@ public sealed class AnswerBudget
     /// <summary>Writes the answer to a plain HTTP request. A large answer is counted until the client has read it.</summary>
     public async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> body)
     {
-        var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, new UnreadAnswer(http).GiveUp) : null;
+        var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, Holder.Of(http)) : null;
         try
         {
             await AnswerTurns.WriteAsync(http.Response.BodyWriter, body, held, http.RequestAborted).ConfigureAwait(false);
@@ -77,27 +88,27 @@ public sealed class AnswerBudget
     }
 
     /// <summary>Counts an answer that already exists, even if it exceeds the budget.</summary>
-    internal HeldAnswer Take(long bytes, Action giveUp)
+    internal HeldAnswer Take(long bytes, Holder holder)
     {
         lock (_lock)
         {
             if (!Fits(bytes))
                 LookAgain();
-            return Add(bytes, giveUp);
+            return Add(bytes, holder);
         }
     }
 
-    /// <summary>Counts an answer; null if it does not fit now.</summary>
-    internal HeldAnswer? TryTake(long bytes, Action giveUp)
+    /// <summary>Counts an answer; null if it has to wait.</summary>
+    internal HeldAnswer? TryTake(long bytes, Holder holder)
     {
         lock (_lock)
-            return _waiting.Count == 0 && Fits(bytes) ? Add(bytes, giveUp) : null;
+            return !HasItsShare(holder) && MayEnter(bytes, holder, othersWait: _waiting.Count > 0) ? Add(bytes, holder) : null;
     }
 
     /// <summary>Waits until the answer fits; null if that takes longer than <paramref name="limit"/>.</summary>
-    internal async ValueTask<HeldAnswer?> TakeInTurnAsync(long bytes, Action giveUp, TimeSpan limit, CancellationToken cancellationToken)
+    internal async ValueTask<HeldAnswer?> TakeInTurnAsync(long bytes, Holder holder, TimeSpan limit, CancellationToken cancellationToken)
     {
-        var waiter = new Waiter(bytes, giveUp);
+        var waiter = new Waiter(bytes, holder, _time.GetTimestamp());
         lock (_lock)
         {
             _waiting.AddLast(waiter.Place);
@@ -127,8 +138,7 @@ public sealed class AnswerBudget
     {
         lock (_lock)
         {
-            _heldBytes += Counted(bytes) - answer.Bytes;
-            answer.Bytes = Counted(bytes);
+            Count(answer, Counted(bytes));
             Admit();
         }
     }
@@ -139,7 +149,7 @@ public sealed class AnswerBudget
         {
             if (!_held.Remove(answer))
                 return;
-            _heldBytes -= answer.Bytes;
+            Count(answer, 0);
             Admit();
         }
     }
@@ -162,20 +172,48 @@ public sealed class AnswerBudget
     // A huge answer counts as at most three quarters of the budget, so that others can continue. Its client may need a minute to read it.
     private long Counted(long bytes) => Math.Min(bytes, _bytesMax - (_bytesMax / 4));
 
-    private HeldAnswer Add(long bytes, Action giveUp)
+    private bool HasItsShare(Holder holder) =>
+        holder.Connection is { } connection && _connectionBytes.TryGetValue(connection, out var bytes) && bytes >= _bytesMax - _heldBytes;
+
+    private bool MayEnter(long bytes, Holder holder, bool othersWait) =>
+        Fits(bytes) && (!othersWait || (holder.Connection is { } connection && !_connectionBytes.ContainsKey(connection)));
+
+    private HeldAnswer Add(long bytes, Holder holder)
     {
-        var answer = new HeldAnswer(Counted(bytes), giveUp, _time);
+        var answer = new HeldAnswer(holder, _time);
         _held.Add(answer);
-        _heldBytes += answer.Bytes;
+        Count(answer, Counted(bytes));
         return answer;
+    }
+
+    private void Count(HeldAnswer answer, long bytes)
+    {
+        // One huge answer must not take its connection's whole share, because other clients may use that connection, through a proxy.
+        var shareMax = Math.Max(_bytesMax / 8, 1);
+        var more = Math.Min(bytes, shareMax) - Math.Min(answer.Bytes, shareMax);
+        _heldBytes += bytes - answer.Bytes;
+        answer.Bytes = bytes;
+        if (answer.Holder.Connection is { } connection && (_connectionBytes[connection] = _connectionBytes.GetValueOrDefault(connection) + more) == 0)
+            _connectionBytes.Remove(connection);
     }
 
     private void Admit()
     {
-        while (_waiting.First is { } first && Fits(first.Value.Bytes))
+        var othersWait = false;
+        var next = _waiting.First;
+        while (next is { Value: var waiter })
         {
-            _waiting.RemoveFirst();
-            first.Value.Turn.SetResult(Add(first.Value.Bytes, first.Value.GiveUp));
+            next = next.Next;
+            if (HasItsShare(waiter.Holder))
+                continue;
+            if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
+            {
+                othersWait = true;
+                continue;
+            }
+
+            _waiting.Remove(waiter.Place);
+            waiter.Turn.SetResult(Add(waiter.Bytes, waiter.Holder));
         }
     }
 
@@ -185,11 +223,11 @@ public sealed class AnswerBudget
         if (_willLook)
             return;
         _willLook = true;
-        _look ??= _time.CreateTimer(static budget => ((AnswerBudget)budget!).GiveUpStalled(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _look ??= _time.CreateTimer(static budget => ((AnswerBudget)budget!).GiveUpSlow(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _look.Change(_lookAfter, Timeout.InfiniteTimeSpan);
     }
 
-    private void GiveUpStalled()
+    private void GiveUpSlow()
     {
         lock (_lock)
         {
@@ -197,96 +235,46 @@ public sealed class AnswerBudget
             if (_waiting.Count == 0 && _heldBytes <= _bytesMax)
                 return;
             // Under the lock, which every call takes before it ends, because the web server reuses a request's objects for the next one.
-            foreach (var answer in _held.Where(answer => answer.IsStalled(StallMax)).ToList())
+            foreach (var answer in ToEnd())
                 answer.GiveUp();
             LookAgain();
         }
     }
 
+    /// <summary>
+    /// The stalled answers, and as many slow ones as the waiting calls need. Of equal ones, the youngest goes first, so that under
+    /// constant overload the older ones still get to their end.
+    /// </summary>
+    private List<HeldAnswer> ToEnd()
+    {
+        var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
+        var slow = _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience).ToList();
+        var slowConnections = slow.Select(static answer => answer.Holder.Connection).ToHashSet();
+        var wanted = _waiting.Where(waiter => _time.GetElapsedTime(waiter.Since) >= Patience && !slowConnections.Contains(waiter.Holder.Connection))
+            .DistinctBy(static waiter => waiter.Holder.Connection).Sum(waiter => Counted(waiter.Bytes));
+        var free = _bytesMax - _heldBytes + ended.Sum(static answer => answer.Bytes);
+        var order = slow.Except(ended).OrderByDescending(static answer => (answer.Bytes, answer.Stall >= Patience, -answer.Lag)).ToList();
+        for (var i = 0; i < order.Count && wanted > Math.Max(free, 0); free += order[i++].Bytes)
+            ended.Add(order[i]);
+        return ended;
+    }
+
     private sealed class Waiter
     {
-        public Waiter(long bytes, Action giveUp)
+        public Waiter(long bytes, Holder holder, long since)
         {
-            (Bytes, GiveUp) = (bytes, giveUp);
+            (Bytes, Holder, Since) = (bytes, holder, since);
             Place = new LinkedListNode<Waiter>(this);
         }
 
         public long Bytes { get; }
 
-        public Action GiveUp { get; }
+        public Holder Holder { get; }
+
+        public long Since { get; }
 
         public LinkedListNode<Waiter> Place { get; }
 
         public TaskCompletionSource<HeldAnswer> Turn { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    }
-}
-
-/// <summary>A large answer that is being sent, counted by <see cref="AnswerBudget"/>.</summary>
-/// <param name="bytes">Its share of the budget.</param>
-/// <param name="giveUp">Ends the call. Must be quick, and may be called more than once.</param>
-/// <param name="time">The clock that measures how long the client has read nothing.</param>
-internal sealed class HeldAnswer(long bytes, Action giveUp, TimeProvider time)
-{
-    private const long NotWaiting = long.MinValue;
-
-    private long _waitsSince = NotWaiting;
-
-    /// <summary>Read and changed under the budget's lock.</summary>
-    public long Bytes { get; set; } = bytes;
-
-    public Action GiveUp { get; } = giveUp;
-
-    /// <summary>Called when the answer starts to wait for the client.</summary>
-    public void OnOffered() => Volatile.Write(ref _waitsSince, time.GetTimestamp());
-
-    /// <summary>Called when the client has read what was sent.</summary>
-    public void OnTaken() => Volatile.Write(ref _waitsSince, NotWaiting);
-
-    public bool IsStalled(TimeSpan limit) =>
-        Volatile.Read(ref _waitsSince) is var since && since != NotWaiting && time.GetElapsedTime(since) >= limit;
-}
-
-/// <summary>Sends a finished body in pieces, so that the connection does not hold a second copy of it.</summary>
-internal static class AnswerTurns
-{
-    /// <summary>
-    /// Half of the web server's buffer for an answer. A large answer is written in pieces of this size, so that other streams of the
-    /// connection (a watch) can send in between (W9).
-    /// </summary>
-    public const int Bytes = 32 * 1024;
-
-    /// <summary>A turn costs several thread switches and a system call. Turns of this size take 2 ms on a network of 1 Gbit/s.</summary>
-    private const int BytesMax = 256 * 1024;
-
-    /// <summary>A turn is at most this part of its answer, so that the copies on their way add little to the memory of the answer.</summary>
-    private const int TurnsMin = 8;
-
-    /// <summary>A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their progress is seen.</summary>
-    private static readonly TimeSpan QuickTurn = TimeSpan.FromMilliseconds(20);
-
-    /// <summary>The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.</summary>
-    public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
-    {
-        var bytesMax = answer is PiecewiseAnswer pieces ? pieces.TurnBytesMax : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
-        return took > QuickTurn || bytes > bytesMax ? Bytes : 2 * bytes <= bytesMax ? 2 * bytes : bytes;
-    }
-
-    /// <param name="reader">The connection's writer.</param>
-    /// <param name="body">The whole body.</param>
-    /// <param name="held">The counted memory of a large answer; null for a small one.</param>
-    /// <param name="cancellationToken">Cancelled when the request ends.</param>
-    public static async ValueTask<FlushResult> WriteAsync(PipeWriter reader, ReadOnlyMemory<byte> body, HeldAnswer? held, CancellationToken cancellationToken)
-    {
-        FlushResult flushed;
-        do
-        {
-            var turn = body[..Math.Min(body.Length, Bytes)];
-            body = body[turn.Length..];
-            held?.OnOffered();
-            flushed = await reader.WriteAsync(turn, cancellationToken).ConfigureAwait(false);
-            held?.OnTaken();
-        }
-        while (!body.IsEmpty && !flushed.IsCompleted);
-        return flushed;
     }
 }

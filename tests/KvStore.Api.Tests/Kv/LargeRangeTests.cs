@@ -1,6 +1,7 @@
 using System.Globalization;
 using Google.Protobuf;
 using KvStore.Grpc.Server;
+using KvStore.Node;
 using KvStore.Protocol.Etcd;
 using KvStore.StateMachine;
 
@@ -106,6 +107,41 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
         await compaction;
         (await frozen.FinishAsync() is null).Should().Be(isBeyond);
+    }
+
+    /// <summary>Such an answer is built in memory, and only one of them fits.</summary>
+    [Fact]
+    public async Task FrozenReader_OfASortedList_GivesWayToAnother()
+    {
+        var sorted = new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend };
+        using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", sorted);
+        var other = _host.CallAsync<RangeResponse>("KV/Range", sorted);
+        await MemoryTrail.UntilAsync(() => _budget.Waiting == 1);
+        (await _host.CallAsync<RangeResponse>("KV/Range", _list)).Kvs.Should().HaveCount(Keys);
+
+        await RunUntilAsync(() => other.IsCompleted, secondsMax: 4);
+
+        (await other).Kvs.Should().HaveCount(Keys);
+        (await frozen.FinishAsync()).Should().BeNull();
+    }
+
+    [Fact]
+    public async Task FrozenReaders_OfSnapshots_GiveWayToAnother()
+    {
+        var frozen = new List<PausedCall>();
+        while (frozen.Count < NodeOptions.StoreCopiesDefault)
+            frozen.Add(await PausedCall.BeginAsync(_host, "Maintenance/Snapshot", new SnapshotRequest()));
+        using var other = _host.Channel.ServerStreaming(ApiHost.Path("Maintenance/Snapshot"), new SnapshotRequest(), SnapshotResponse.Parser);
+        var first = Task.Run(async () => await other.MoveNextAsync());
+
+        await RunUntilAsync(() => first.IsCompleted, secondsMax: int.MaxValue);
+
+        (await first).Should().BeTrue();
+        var left = other.Current.RemainingBytes;
+        while (await other.MoveNextAsync())
+            left = other.Current.RemainingBytes;
+        left.Should().Be(0UL);
+        frozen.ForEach(static call => call.Dispose());
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);

@@ -7,6 +7,8 @@ public sealed class AnswerBudgetTests
 {
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(7);
 
+    private static Holder Nothing => On(connection: null);
+
     private readonly ManualTime _time = new();
     private readonly AnswerBudget _budget;
 
@@ -70,9 +72,8 @@ public sealed class AnswerBudgetTests
     [Fact]
     public async Task Answer_WhoseReaderTakesNothing_GivesWayToThoseWhoWait()
     {
-        HeldAnswer? unread = null, read = null;
-        unread = _budget.Take(60, () => _budget.GiveBack(unread!));
-        read = _budget.Take(40, () => _budget.GiveBack(read!));
+        var unread = Hold(60, connection: null);
+        var read = Hold(40, connection: null);
         unread.OnOffered();
         read.OnOffered();
         _time.Advance(AnswerBudget.StallMax);
@@ -89,8 +90,7 @@ public sealed class AnswerBudgetTests
     [Fact]
     public async Task Answer_WhoseReaderTakesNothing_GivesWay_HoweverManyComeToWait()
     {
-        HeldAnswer? unread = null;
-        unread = _budget.Take(75, () => _budget.GiveBack(unread!));
+        var unread = Hold(75, connection: null);
         unread.OnOffered();
         var first = _budget.TakeInTurnAsync(50, Nothing, _limit, default).AsTask();
         for (var waited = TimeSpan.Zero; waited < _limit; waited += TimeSpan.FromSeconds(0.5))
@@ -102,7 +102,90 @@ public sealed class AnswerBudgetTests
         ((await first)?.Bytes).Should().Be(50);
     }
 
-    private static void Nothing()
+    [Fact]
+    public async Task Connection_ThatAsksForMuch_WaitsForItself_AndLeavesRoom()
     {
+        var greedy = Enumerable.Range(0, 30).Select(_ => WaitAsync(10, "greedy")).ToList();
+        (_budget.HeldBytes, _budget.Waiting).Should().Be((50, 25));
+
+        // Also a connection that holds something does not wait behind them.
+        WaitAsync(10, "other").IsCompleted.Should().BeTrue();
+        var second = await WaitAsync(10, "other");
+        _budget.GiveBack(second!);
+        _budget.GiveBack((await greedy[0])!);
+        (await greedy[5])!.Bytes.Should().Be(10);
+    }
+
+    [Fact]
+    public void Connection_ThatHoldsNothing_PassesALargeAnswerThatWaits()
+    {
+        Hold(40, "first");
+        WaitAsync(70, "large").IsCompleted.Should().BeFalse();
+        _budget.TryTake(10, On("small")).Should().NotBeNull();
+        _budget.TryTake(10, On("small")).Should().BeNull();
+    }
+
+    [Fact]
+    public async Task SlowReaders_GiveWay_TheYoungestFirst_AndOnlyAsManyAsNeeded()
+    {
+        var (oldest, older) = (Hold(30, "oldest"), Hold(30, "older"));
+        ReadSlowly(seconds: 3, oldest, older);
+        var youngest = Hold(30, "youngest");
+        ReadSlowly(seconds: 10, oldest, older, youngest);
+        _budget.HeldBytes.Should().Be(90);
+
+        var waiting = WaitAsync(30, "new");
+        ReadSlowly(seconds: 1, oldest, older, youngest);
+        _budget.Waiting.Should().Be(1);
+        ReadSlowly(seconds: 1, oldest, older, youngest);
+
+        (oldest.IsGivenUp, older.IsGivenUp, youngest.IsGivenUp).Should().Be((false, false, true));
+        (await waiting).Should().NotBeNull();
+    }
+
+    [Fact]
+    public void SlowReader_DoesNotGiveWay_ToItsOwnCalls()
+    {
+        var slow = Hold(70, "slow");
+        WaitAsync(5, "slow").IsCompleted.Should().BeTrue();
+        _ = WaitAsync(70, "slow");
+        ReadSlowly(seconds: 6, slow);
+        slow.IsGivenUp.Should().BeFalse();
+    }
+
+    [Fact]
+    public void Reader_WithinItsAllowedTime_IsNotSlow()
+    {
+        var steady = Hold(70, "steady");
+        _ = WaitAsync(70, "other");
+        for (var second = 0; second < 6; second++)
+        {
+            steady.OnOffered();
+            _time.Advance(TimeSpan.FromSeconds(1));
+            steady.OnTaken(allowed: TimeSpan.FromSeconds(1));
+        }
+
+        steady.IsGivenUp.Should().BeFalse();
+    }
+
+    private static Holder On(string? connection) => new(static () => { }, connection);
+
+    private Task<HeldAnswer?> WaitAsync(long bytes, string connection) => _budget.TakeInTurnAsync(bytes, On(connection), _limit, default).AsTask();
+
+    /// <summary>An answer whose call ends as soon as it is told to.</summary>
+    private HeldAnswer Hold(long bytes, string? connection)
+    {
+        HeldAnswer? held = null;
+        return held = _budget.Take(bytes, new Holder(() => _budget.GiveBack(held!), connection));
+    }
+
+    private void ReadSlowly(int seconds, params HeldAnswer[] answers)
+    {
+        for (var second = 0; second < seconds; second++)
+        {
+            Array.ForEach(answers, static answer => answer.OnOffered());
+            _time.Advance(TimeSpan.FromSeconds(1));
+            Array.ForEach(answers, static answer => answer.OnTaken());
+        }
     }
 }

@@ -46,8 +46,8 @@ internal static class MemoryShares
             LoadedLogBytesMax = Math.Min(node.LoadedLogBytesMax, work / 16),
             ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
             SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
-            // Each copy has a scan. An archive takes one for its bases.
-            StoreCopiesMax = !budget.IsSmall ? node.StoreCopiesMax : budget.HasArchive ? 3 : 2,
+            // An archive takes one for its bases.
+            StoreCopiesMax = budget.Snapshots() + (budget.HasArchive ? 1 : 0),
             SnapshotSendsMax = budget.IsSmall ? 1 : node.SnapshotSendsMax,
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
             WatchInboxMax = Part(node.WatchInboxMax, work / 4096),
@@ -94,6 +94,7 @@ internal static class MemoryShares
             PieceBytes = 1 << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
             BuiltResponseBytesMax = budget.ResponseBytes(),
             ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
+            SnapshotsMax = budget.Snapshots(),
         },
     };
 
@@ -139,6 +140,9 @@ internal static class MemoryShares
 
     /// <summary>Just below a power of two for the usual budgets, because buffers have such sizes.</summary>
     private static int ResponseBytes(this MemoryBudget budget) => Part(int.MaxValue, budget.HeapBytes / 10);
+
+    /// <summary>For clients at once. Each has a copy of the store, with a scan.</summary>
+    private static int Snapshots(this MemoryBudget budget) => budget.IsSmall ? 2 : NodeOptions.StoreCopiesDefault;
 
     private static int Part(int usual, long share) => (int)Math.Min(usual, share);
 }

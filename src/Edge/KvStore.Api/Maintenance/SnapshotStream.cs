@@ -10,16 +10,22 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Snapshot: sends the member's data as an etcd database file, read from a copy of the store. A slow client holds only the copy's files on
-/// disk and one piece in memory.
+/// disk and one piece in memory. Copies are limited, so a further caller waits, and a slow client then loses its call.
 /// </summary>
 internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasures measures, ApiOptions options)
 {
     /// <summary>Bytes per message, as in etcd. Clients show their progress by message.</summary>
     private const int PieceBytes = 32 * 1024;
 
+    /// <summary>A slower client would keep its copy of a 4 GB store for more than an hour.</summary>
+    private const int BytesPerSecondMin = 1 << 20;
+
+    private readonly StreamPlaces _places = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time);
+
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        using var place = await _places.TakeAsync(call).ConfigureAwait(false);
         var copy = new StoreCopy();
         var started = options.Time.GetTimestamp();
         try
@@ -31,7 +37,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
             options.Events.OnSnapshotStarted?.Invoke(bytes);
-            await SendAsync(call, image, responses).ConfigureAwait(false);
+            await SendAsync(call, place, image, responses).ConfigureAwait(false);
             options.Events.OnSnapshotSent?.Invoke(bytes, options.Time.GetElapsedTime(started));
         }
         finally
@@ -47,7 +53,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) => Task.Factory.StartNew(
         () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    private static async ValueTask SendAsync(GrpcCall call, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
+    private static async ValueTask SendAsync(GrpcCall call, StreamPlace place, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
     {
         // The checksum is not counted, because etcd's clients expect 0 remaining bytes with it.
         var left = image.TotalBytes - SnapshotImage.SumBytes;
@@ -58,7 +64,7 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             left = Math.Max(left - piece.Length, 0);
             // The message uses the piece's memory, so it must be written before the next piece is made.
             var response = new SnapshotResponse { RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece), Version = version };
-            await responses.WriteAsync(response).ConfigureAwait(false);
+            await place.WaitForAsync(responses.WriteAsync(response), piece.Length).ConfigureAwait(false);
         }
     }
 }

@@ -178,7 +178,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         if (bytes <= AnswerTurns.Bytes)
             return true;
         if (Answer is null)
-            return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp)) is not null;
+            return (Answer = _middleware.Options.Answers.TryTake(MemoryOf(bytes), Holder.Of(Origin))) is not null;
         _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
         return true;
     }
@@ -186,7 +186,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>Waits until there is memory for an answer of this size. False if that takes longer than <paramref name="limit"/>.</summary>
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {
-        Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp, limit, CancellationToken).ConfigureAwait(false);
+        Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), Holder.Of(Origin), limit, CancellationToken).ConfigureAwait(false);
         return Answer is not null;
     }
 
@@ -295,7 +295,7 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal void OnLargeAnswer(long bytes)
     {
         if (Answer is null)
-            Answer = _middleware.Options.Answers.Take(MemoryOf(bytes), new UnreadAnswer(Origin).GiveUp);
+            Answer = _middleware.Options.Answers.Take(MemoryOf(bytes), Holder.Of(Origin));
         else if (Answer.Bytes < MemoryOf(bytes))
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }

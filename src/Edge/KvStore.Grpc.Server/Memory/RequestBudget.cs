@@ -36,7 +36,7 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
-        return _turns.TryTake(Copies * bytes, http.Abort) is { } held ? new HeldRequest(_turns, held) : null;
+        return _turns.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held ? new HeldRequest(_turns, held) : null;
     }
 
     /// <summary>Waits until the request fits. Its connection must have a <see cref="ConnectionMemory"/>.</summary>
@@ -50,7 +50,7 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
         {
             // If waiting requests filled the window of their connection, those that have their turn could not arrive.
             var mayWait = connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
-            if (mayWait && await _turns.TakeInTurnAsync(Copies * bytes, http.Abort, _waitMax, cancellationToken).ConfigureAwait(false) is { } held)
+            if (mayWait && await _turns.TakeInTurnAsync(Copies * bytes, new Holder(http.Abort, Connection: null), _waitMax, cancellationToken).ConfigureAwait(false) is { } held)
                 return new HeldRequest(_turns, held);
             connection.OnRefused();
             throw new GrpcException(TooManyRequests);

@@ -1,0 +1,50 @@
+using Microsoft.AspNetCore.Http;
+
+namespace KvStore.Grpc.Server;
+
+/// <summary>The call that holds a part of an <see cref="AnswerBudget"/>.</summary>
+/// <param name="GiveUp">Ends the call. Must be quick, and may be called more than once.</param>
+/// <param name="Connection">Calls with the same text have one share. Null: the call keeps its place in the queue, and only a stall ends it.</param>
+internal readonly record struct Holder(Action GiveUp, string? Connection)
+{
+    public static Holder Of(HttpContext http) => new(new UnreadAnswer(http).GiveUp, http.Connection.Id);
+}
+
+/// <summary>A large answer that is being sent, counted by <see cref="AnswerBudget"/>. Its call reports the progress; any thread reads it.</summary>
+internal sealed class HeldAnswer(Holder holder, TimeProvider time)
+{
+    private const long NotWaiting = long.MinValue;
+
+    private long _waitsSince = NotWaiting;
+    private long _lagTicks;
+
+    public Holder Holder => holder;
+
+    /// <summary>Its share of the budget. Read and changed under the budget's lock, as is <see cref="IsGivenUp"/>.</summary>
+    public long Bytes { get; set; }
+
+    public bool IsGivenUp { get; private set; }
+
+    /// <summary>How long the client has not taken what it was last offered.</summary>
+    public TimeSpan Stall => Volatile.Read(ref _waitsSince) is var since && since != NotWaiting ? time.GetElapsedTime(since) : TimeSpan.Zero;
+
+    /// <summary>How long the answer has waited for its client in all, less the time that was allowed for it.</summary>
+    public TimeSpan Lag => TimeSpan.FromTicks(Volatile.Read(ref _lagTicks)) + Stall;
+
+    /// <summary>Called when the answer starts to wait for the client.</summary>
+    public void OnOffered() => Volatile.Write(ref _waitsSince, time.GetTimestamp());
+
+    /// <summary>Called when the client has read what was sent. It may take <paramref name="allowed"/> for that without being slow.</summary>
+    public void OnTaken(TimeSpan allowed = default)
+    {
+        var lag = Lag - allowed;
+        Volatile.Write(ref _waitsSince, NotWaiting);
+        Volatile.Write(ref _lagTicks, Math.Max(lag.Ticks, 0));
+    }
+
+    public void GiveUp()
+    {
+        IsGivenUp = true;
+        holder.GiveUp();
+    }
+}
