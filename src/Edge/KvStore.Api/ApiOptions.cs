@@ -92,5 +92,8 @@ public sealed record ApiOptions
 
     public ServiceEvents Events { get; init; } = new();
 
+    /// <summary>The budgets of the middleware must report to the same object.</summary>
+    public LoadRefusals Refusals { get; init; } = new(TimeProvider.System, onRefused: null);
+
     public required TimeProvider Time { get; init; }
 }

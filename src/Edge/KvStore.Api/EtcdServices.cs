@@ -37,15 +37,16 @@ public sealed class EtcdServices : IDisposable
         var progress = new ClusterProgress(node, nodeCalls, leader);
         var proposals = new MembershipProposals(nodeCalls, progress);
         var leases = new LeaderLeases(nodeCalls, leader, options);
-        var measures = new ServiceMeasures();
+        var measures = new ServiceMeasures(options.Refusals);
         _leaders = new LeaderMonitor(node, options);
         var obstacles = new WriteObstacles(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
         Corruption = new CorruptionCheck(node, nodeCalls, peers, measures.HashOfRevision, options);
         PeerCalls = new PeerCalls(leader, leases, Corruption, promotion, progress);
+        Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
-        _passwords = new PasswordHasher(security);
+        _passwords = new PasswordHasher(security, options.Refusals);
         var reads = new KvReads(node, nodeCalls, headers, measures, options);
         var streams = new RangeStreams(node, reads, headers, measures, options);
         var kv = new KvService(node, nodeCalls, reads, streams, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, options);
@@ -91,6 +92,8 @@ public sealed class EtcdServices : IDisposable
     public VersionEndpoint VersionEndpoint { get; }
 
     public PrefixMetrics PrefixMetrics { get; }
+
+    public LoadRefusals Refusals { get; }
 
     public KeyMemory Keys => _quota.Keys;
 

@@ -48,6 +48,12 @@ public sealed class AnswerBudget
     /// </summary>
     public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(2);
 
+    /// <summary>Called when a call has waited in vain. Must be quick.</summary>
+    public Action? OnRefused { get; init; }
+
+    /// <summary>Called once for each call that is ended because its client is stalled or slow. Must be quick.</summary>
+    public Action? OnEnded { get; init; }
+
     /// <summary>Memory of all counted answers.</summary>
     public long HeldBytes => Volatile.Read(ref _heldBytes);
 
@@ -123,7 +129,10 @@ public sealed class AnswerBudget
         }
         catch (TimeoutException)
         {
-            return Leave(waiter);
+            var taken = Leave(waiter);
+            if (taken is null)
+                OnRefused?.Invoke();
+            return taken;
         }
         catch (OperationCanceledException)
         {
@@ -229,6 +238,7 @@ public sealed class AnswerBudget
 
     private void GiveUpSlow()
     {
+        var ended = 0;
         lock (_lock)
         {
             _willLook = false;
@@ -236,9 +246,16 @@ public sealed class AnswerBudget
                 return;
             // Under the lock, which every call takes before it ends, because the web server reuses a request's objects for the next one.
             foreach (var answer in ToEnd())
+            {
+                ended += answer.IsGivenUp ? 0 : 1;
                 answer.GiveUp();
+            }
+
             LookAgain();
         }
+
+        for (; ended > 0; ended--)
+            OnEnded?.Invoke();
     }
 
     /// <summary>

@@ -142,6 +142,7 @@ public sealed class GrpcMiddleware
         if (call.Memory is { HasTooMuch: true } full)
         {
             full.OnRefused();
+            Options.OnConnectionFull?.Invoke();
             return RequestBudget.TooManyRequests;
         }
 
@@ -248,6 +249,9 @@ public sealed record GrpcMiddlewareOptions
 
     /// <summary>The memory budget for large requests, on connections that <see cref="ClientMemory"/> counts. Null: no limit.</summary>
     public RequestBudget? Requests { get; init; }
+
+    /// <summary>Called for each call that is refused because its connection holds too much of <see cref="ClientMemory"/>. Must be quick.</summary>
+    public Action? OnConnectionFull { get; init; }
 
     /// <summary>Clock and timers for deadlines.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;

@@ -95,7 +95,7 @@ internal static class LimitsPage
             Row("Each table of new writes", static budget => budget.WriteBufferBytes),
             Row("Heap", static budget => budget.HeapBytes),
             Row("Part of the heap for keys and leases", static budget => budget.KeyBytes),
-            Row("Largest request, whatever `--max-request-bytes` allows", static budget => Math.Min(budget.Requests().RequestBytesMax, RequestSizes.RequestBytesMax)),
+            Row("Largest request, whatever `--max-request-bytes` allows", static budget => Math.Min(budget.Requests(new LoadRefusals(TimeProvider.System, onRefused: null)).RequestBytesMax, RequestSizes.RequestBytesMax)),
             Row("Largest response that is built in memory", static budget => budget.Limit(_node, new EntryLimits()).Applier.ResponseBytesMax),
             Row("Events of one revision", static budget => budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax),
             Row("Changes that wait for the archive", static budget => budget.ArchiveQueueBytes()),

@@ -19,7 +19,7 @@ public sealed class OverloadTests
 
         var errors = puts.ConvertAll(put => cluster.Await(put.member, put.Id).Error);
 
-        errors.Should().OnlyContain(static error => error == null || error == EtcdErrors.TooManyRequests);
+        errors.Should().OnlyContain(static error => error == null || (error == EtcdErrors.TooManyRequests && Overload.Of(error) != null));
         var applied = errors.Count(static error => error is null);
         applied.Should().BeGreaterThan(40);
         cluster.UntilConverged();

@@ -15,7 +15,7 @@ public sealed class FrozenClientTests
         using var cluster = await StartAsync([128]);
         await PutAsync(cluster.Connect(0), "a", Noise(400_000));
 
-        var range = await AskBehindUnreadAsync(cluster, "KV/Range", new RangeRequest { Key = Bytes("a") }, RangeResponse.Parser);
+        var range = await AskBehindUnreadAsync(cluster, "KV/Range", new RangeRequest { Key = Bytes("a") }, RangeResponse.Parser, isRepeated: false);
 
         range.Kvs.Should().ContainSingle();
     }
@@ -30,14 +30,15 @@ public sealed class FrozenClientTests
         for (var key = 0; key < Keys; key += 100)
             await LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(lease, key, keyBytes: 20));
 
+        // The Apply lane builds all 300 lists, so on a slow machine another call may time out behind them.
         var list = await AskBehindUnreadAsync(
-            cluster, "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease, Keys = true }, LeaseTimeToLiveResponse.Parser);
+            cluster, "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease, Keys = true }, LeaseTimeToLiveResponse.Parser, isRepeated: true);
 
         list.Keys.Count.Should().Be(Keys);
     }
 
     private static async Task<TResponse> AskBehindUnreadAsync<TRequest, TResponse>(
-        SmallCluster cluster, string method, TRequest request, MessageParser<TResponse> parser)
+        SmallCluster cluster, string method, TRequest request, MessageParser<TResponse> parser, bool isRepeated)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse>
     {
@@ -48,12 +49,16 @@ public sealed class FrozenClientTests
         try
         {
             // The first may overtake the others.
-            await EventuallyAsync(() => CallAsync(channel, method, request, parser));
-            return await EventuallyAsync(() => CallAsync(channel, method, request, parser));
+            await AskAsync();
+            var response = await AskAsync();
+            await cluster.Members[0].UntilLoggedAsync("too many requests; refused or ended a call");
+            return response;
         }
         finally
         {
             cluster.AssertAllLive();
         }
+
+        Task<TResponse> AskAsync() => isRepeated ? EventuallyAsync(() => CallAsync(channel, method, request, parser)) : CallAsync(channel, method, request, parser);
     }
 }

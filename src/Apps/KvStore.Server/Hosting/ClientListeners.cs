@@ -46,6 +46,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             ReceiveBytesMax = options.RequestBytesMax + NodeSetup.ReceiveSlackBytes,
             Answers = memory.Answers,
             Requests = memory.Requests,
+            OnConnectionFull = () => services.Refusals.Count(Overload.Connections),
             Stopping = stopping,
             Admit = call =>
             {

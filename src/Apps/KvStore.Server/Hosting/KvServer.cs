@@ -78,7 +78,8 @@ internal sealed class KvServer : IAsyncDisposable
         _descriptors = DescriptorBudget.Of(logger);
         _probes = new StartProbes(options, _sockets, _descriptors, logger);
         _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
-        _metrics.Memory = _memory = new MemberMemory(options.Memory, logger);
+        var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
+        _metrics.Memory = _memory = new MemberMemory(options.Memory, refusals, logger);
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
         _apiOptions = options.Memory.Limit(new ApiOptions
         {
@@ -90,6 +91,7 @@ internal sealed class KvServer : IAsyncDisposable
             QuotaBytes = options.QuotaBytes,
             Top = options.Top,
             Events = ServiceLog.Events(logger, TimeProvider.System),
+            Refusals = refusals,
             TickInterval = options.HeartbeatInterval,
             ElectionTicks = NodeSetup.ElectionTicks(options),
             SweepInterval = Timeout.InfiniteTimeSpan,

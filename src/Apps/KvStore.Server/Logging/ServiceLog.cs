@@ -30,6 +30,9 @@ internal static class ServiceLog
         };
     }
 
+    public static LoadRefusals Refusals(ILogger logger, TimeProvider time) => new(time, (overload, count) => logger.Warn(
+        "too many requests; refused or ended a call", ("cause", overload.Cause), ("advice", overload.Advice), ("refusals", count)));
+
     private static void LogUnhealthy(ILogger logger, HealthFailure failure, string body, long failures)
     {
         switch (failure.Cause)

@@ -18,13 +18,13 @@ internal sealed class MemberMemory
     private readonly ILogger _logger;
     private Instant _spareCallsDue;
 
-    public MemberMemory(MemoryBudget budget, ILogger logger)
+    public MemberMemory(MemoryBudget budget, LoadRefusals refusals, ILogger logger)
     {
         _budget = budget;
         _logger = logger;
         Cache = new BlockCache(budget.BlockCacheBytes);
-        Answers = budget.Answers();
-        Requests = budget.Requests();
+        Answers = budget.Answers(refusals);
+        Requests = budget.Requests(refusals);
         Clients = new ClientMemory(budget.ClientBytes(keyBytes: 0), TimeProvider.System, closed => logger.Warn(
             "not enough memory for all clients; closed a connection: raise the memory limit", ("closed", closed), ("memory-bytes", budget.Bytes)))
         {

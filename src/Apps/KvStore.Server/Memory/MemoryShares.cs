@@ -126,10 +126,15 @@ internal static class MemoryShares
     public static long ClientBytes(this MemoryBudget budget, long keyBytes) =>
         (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
 
-    public static AnswerBudget Answers(this MemoryBudget budget) => new(budget.WorkBytes / 4, TimeProvider.System);
+    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) => new(budget.WorkBytes / 4, TimeProvider.System)
+    {
+        OnRefused = () => refusals.Count(Overload.Responses),
+        OnEnded = () => refusals.Count(Overload.SlowClient),
+    };
 
-    public static RequestBudget Requests(this MemoryBudget budget) =>
-        new(budget.WorkBytes / 4, budget.HeapBytes / 10, budget.Limit(new GrpcKestrelOptions()), TimeProvider.System);
+    public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) => new(
+        budget.WorkBytes / 4, budget.HeapBytes / 10, budget.Limit(new GrpcKestrelOptions()), TimeProvider.System,
+        onRefused: () => refusals.Count(Overload.Requests), onEnded: () => refusals.Count(Overload.SlowClient));
 
     /// <summary>For the buffers of `kvctl top` and of the audit log, unless a flag sets them.</summary>
     public static int BufferBytes(this MemoryBudget budget, int usual, int share) => Part(usual, Math.Max(budget.WorkBytes / share, Mebi));

@@ -31,7 +31,7 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
             _waiting.RemoveAll(waiting => !options.Applier.IsAwaitedHere(waiting.Request));
         if (_waiting.Count >= options.WaitingHashesMax)
         {
-            replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));
+            replies.Complete(request, Reply.Refused(request, Overload.Hashes.Error));
             return;
         }
 

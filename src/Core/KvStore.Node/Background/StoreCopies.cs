@@ -17,7 +17,7 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
             return;
         if (_out.Count >= options.StoreCopiesMax)
         {
-            replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));
+            replies.Complete(request, Reply.Refused(request, Overload.StoreCopies.Error));
             return;
         }
 

@@ -130,8 +130,9 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         if (bytes > _options.CommandBytesMax || !peers.CanTake(bytes))
             return EtcdErrors.RequestTooLarge;
         // An overloaded leader keeps its room for the commands of followers. One that waits for a transaction has room.
-        var isOverloaded = IsBackedUp && _txnWaitsAt is null;
-        return isOverloaded || _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? EtcdErrors.TooManyRequests : null;
+        if (IsBackedUp && _txnWaitsAt is null)
+            return Overload.Log.Error;
+        return _raft.CommitIndex > _raft.AppliedIndex + _options.CommitApplyGapMax ? Overload.Apply.Error : null;
     }
 
     private void Offer(in HeldProposal proposal)
@@ -142,7 +143,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
                 Accepted++;
                 break;
             case ProposeResult.Overloaded when _txnWaitsAt is null:
-                Fail(proposal.Request, EtcdErrors.TooManyRequests);
+                Fail(proposal.Request, Overload.Log.Error);
                 break;
             case not null:
                 Hold(proposal);
@@ -187,7 +188,7 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private void Hold(in HeldProposal proposal)
     {
         if (!_held.TryHold(proposal))
-            Fail(proposal.Request, EtcdErrors.TooManyRequests);
+            Fail(proposal.Request, Overload.HeldWrites.Error);
     }
 
     private void Fail(RequestId request, EtcdError error)

@@ -226,7 +226,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (_admission.Closed is { } closed)
             Failed(waiter, closed);
         else if (!_reads.TryAdd(waiter))
-            Failed(waiter, EtcdErrors.TooManyRequests);
+            Failed(waiter, Overload.Reads.Error);
     }
 
     private void OnLeaseRequest(RequestId id, NodeRequest.OfLease request)
@@ -253,7 +253,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         else if (_peers.Members.Find(target) is not { IsLearner: false })
             Refused(id, EtcdErrors.BadLeaderTransferee);
         else if (_transfer.IsUnderWay)
-            Refused(id, EtcdErrors.TooManyRequests);
+            Refused(id, Overload.LeaderTransfer.Error);
         else if (!_transfer.TryBegin(id, target, _now))
             Refused(id, EtcdErrors.BadLeaderTransferee);
     }
@@ -560,7 +560,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         else if (_raft.Role != RaftRole.Leader)
             Refused(waiter.Request, EtcdErrors.NotLeader);
         else if (_to.Apply.Waiting >= _options.WaitingReadsMax)
-            Refused(waiter.Request, EtcdErrors.TooManyRequests);
+            Refused(waiter.Request, Overload.Apply.Error);
         else
             _to.Apply.Post(new ApplyMessage.Lease(waiter.Request, waiter.Lease, _raft.Term));
     }

@@ -20,7 +20,7 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         if (Refusal(WithReplaced(change, members), members) is { } refusal)
             lane.Refused(request, refusal);
         else if (_waiting.Count >= options.MembershipChangesMax)
-            lane.Refused(request, EtcdErrors.TooManyRequests);
+            lane.Refused(request, Overload.Membership.Error);
         else
             _waiting.Enqueue(new Waiting(request, change, default, now));
         Propose(members, now);

@@ -25,7 +25,7 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
         if (raft.CallRoll() is not { } round)
             replies.Complete(request, Reply.Refused(request, EtcdErrors.NotLeader));
         else if (_open.Count >= options.MembershipChangesMax)
-            replies.Complete(request, Reply.Refused(request, EtcdErrors.TooManyRequests));
+            replies.Complete(request, Reply.Refused(request, Overload.Membership.Error));
         else
             _open.Enqueue(new Open(request, call, raft.Term, round, now + _patience));
     }

@@ -41,6 +41,9 @@ public sealed record WatchContent(Revision HeaderRevision)
 
     /// <summary>True for a progress notification, which contains only a revision.</summary>
     public bool IsProgress => Head.IsEmpty && Events.IsEmpty;
+
+    /// <summary>True if a new watcher is refused because there are too many.</summary>
+    public bool IsOverload => Head.Equals(WatchHead.TooMany);
 }
 
 /// <summary>Encodes fields 3 to 7 of WatchResponse.</summary>
@@ -63,6 +66,8 @@ internal static class WatchHead
 
     public static ReadOnlyMemory<byte> BeyondMemory { get; } =
         Encode(canceled: true, reason: "kvstore: the events of one revision are too large for this member's memory: list the keys again"u8);
+
+    public static ReadOnlyMemory<byte> TooMany { get; } = Refused("etcdserver: too many requests"u8);
 
     public static ReadOnlyMemory<byte> Refused(ReadOnlySpan<byte> reason) => Encode(created: true, canceled: true, reason: reason);
 

@@ -21,7 +21,6 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private static ReadOnlySpan<byte> EmptyRange => "mvcc: watcher range is empty"u8;
     private static ReadOnlySpan<byte> DuplicateId => "mvcc: duplicate watch ID provided on the WatchStream"u8;
     private static ReadOnlySpan<byte> NegativeStart => "etcdserver: mvcc: required revision has been compacted"u8;
-    private static ReadOnlySpan<byte> TooManyWatchers => "etcdserver: too many requests"u8;
 
     private readonly WatchLaneOptions _options;
     private readonly ITraceSink _trace;
@@ -306,7 +305,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         else if (request.WatchId != 0 && stream.Watchers.ContainsKey(request.WatchId))
             Refuse(stream, current, DuplicateId);
         else if (_watchers >= _options.WatchersMax || _watcherBytes + BytesOf(range) > _options.WatcherBytesMax)
-            Refuse(stream, current, TooManyWatchers);
+            stream.Send(new WatchFrame(WatchHead.NoWatcher, new(current) { Head = WatchHead.TooMany }));
         else
             Add(stream, request, range, current);
     }

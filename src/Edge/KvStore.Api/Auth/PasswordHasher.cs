@@ -1,9 +1,10 @@
+using KvStore.Node;
 using KvStore.Protocol;
 
 namespace KvStore.Api;
 
 /// <summary>Hashes and checks passwords on other threads, a few at a time, so that password guessing does not slow down other calls.</summary>
-internal sealed class PasswordHasher(CallerSecurity security) : IDisposable
+internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refusals) : IDisposable
 {
     /// <summary>bcrypt ignores further bytes. Go's bcrypt refuses longer passwords with this error.</summary>
     private const int BytesMax = 72;
@@ -42,6 +43,7 @@ internal sealed class PasswordHasher(CallerSecurity security) : IDisposable
         if (Interlocked.Increment(ref _waiting) > security.PasswordsWaitingMax + security.PasswordsAtOnceMax)
         {
             Interlocked.Decrement(ref _waiting);
+            refusals.Count(Overload.Passwords);
             return (EtcdErrors.TooManyRequests, default);
         }
 

@@ -106,7 +106,7 @@ public sealed class NodeCalls
 
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
-            _calls.Fail(id, EtcdErrors.TooManyRequests);
+            _calls.Fail(id, Overload.Inbox.Error);
         return request is NodeRequest.AwaitSweepRequest ? AwaitSweepAsync(call, id, reply) : Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv);
     }
 
@@ -116,7 +116,7 @@ public sealed class NodeCalls
         var id = _ids.Next();
         var reply = _calls.Begin(id);
         if (!_node.TryAsk(id, request))
-            _calls.Fail(id, EtcdErrors.TooManyRequests);
+            _calls.Fail(id, Overload.Inbox.Error);
         await using (cancellationToken.Register(() => _calls.Fail(id, EtcdErrors.CallerCanceled)).ConfigureAwait(false))
         {
             return await reply.ConfigureAwait(false);

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -61,7 +62,7 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Complete(RequestId request, in Reply reply)
     {
         if (StripeOf(request).TryRemove(request, out var call))
-            call.Complete(reply, Stages);
+            Complete(call, reply);
     }
 
     public void Prolong(RequestId request)
@@ -120,7 +121,14 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     {
         if (call.IsCommand)
             Interlocked.Increment(ref _failedCommands);
-        call.Complete(new Reply { Request = call.Request, Error = error }, Stages);
+        Complete(call, new Reply { Request = call.Request, Error = error });
+    }
+
+    private void Complete(PendingCall call, in Reply reply)
+    {
+        if (reply.Error is { } error && Overload.Of(error) is { } overload)
+            _options.Refusals.Count(overload);
+        call.Complete(reply, Stages);
     }
 
     private Stripe StripeOf(RequestId request) => _stripes[request.Value % Stripes];

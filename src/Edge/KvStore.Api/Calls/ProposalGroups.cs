@@ -1,5 +1,4 @@
 using KvStore.Node;
-using KvStore.Protocol;
 
 namespace KvStore.Api;
 
@@ -48,7 +47,7 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
         if (_hasUnsent || waitingWork() >= WaitingWorkMin)
             Add(proposal);
         else if (!node.TryPropose(proposal.Id, proposal.Command))
-            calls.Fail(proposal.Id, EtcdErrors.TooManyRequests);
+            calls.Fail(proposal.Id, Overload.Inbox.Error);
     }
 
     void IThreadPoolWorkItem.Execute()
@@ -106,7 +105,7 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
             if (node.TryPropose(group))
                 return;
             foreach (var proposal in group)
-                calls.Fail(proposal.Id, EtcdErrors.TooManyRequests);
+                calls.Fail(proposal.Id, Overload.Inbox.Error);
         }
         catch (OutOfMemoryException)
         {

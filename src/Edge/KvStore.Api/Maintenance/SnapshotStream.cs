@@ -20,7 +20,8 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     /// <summary>A slower client would keep its copy of a 4 GB store for more than an hour.</summary>
     private const int BytesPerSecondMin = 1 << 20;
 
-    private readonly StreamPlaces _places = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time);
+    private readonly StreamPlaces _places =
+        new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () => options.Refusals.Count(Overload.SlowClient));
 
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {

@@ -4,7 +4,7 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>Durations and counts that the services measure. Any thread.</summary>
-internal sealed class ServiceMeasures
+internal sealed class ServiceMeasures(LoadRefusals refusals)
 {
     private static readonly double[] _sendSeconds = Histogram.Exponential(0.001, 2, 14);
 
@@ -62,6 +62,7 @@ internal sealed class ServiceMeasures
 
     public void WriteTo(PrometheusText text)
     {
+        refusals.WriteTo(text);
         text.Only("etcd_disk_defrag_inflight", Interlocked.Read(ref _defragmenting));
         foreach (var histogram in new[] { Hash, HashOfRevision, Snapshot, Defragment, SendEvents, SendEachEvent, SendControl, SendProgress })
             histogram.WriteFamilyTo(text);

@@ -24,7 +24,11 @@ internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? re
         if (ProblemOf(request) is { } problem)
             throw new RpcException(new Status(StatusCode.InvalidArgument, "kvstore: " + problem));
         if (!await _turn.WaitAsync(options.RequestTimeout, context.CancellationToken).ConfigureAwait(false))
+        {
+            options.Refusals.Count(Overload.Top);
             throw Protocol.EtcdErrors.TooManyRequests.ToException();
+        }
+
         try
         {
             // Answers that clients do not read must not pile up.

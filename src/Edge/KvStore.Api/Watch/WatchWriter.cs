@@ -66,6 +66,8 @@ internal sealed class WatchWriter(
         if (isAnswer || _followsAnswer)
             await call.BeginFrameAsync(cancellationToken).ConfigureAwait(false);
         _followsAnswer = isAnswer;
+        if (frame.Content.IsOverload)
+            options.Refusals.Count(Overload.Watchers);
         await WriteAsync(frame).ConfigureAwait(false);
         if (frame.Content.EventsBytes >= LargeFrameBytes)
             await call.FlushAsync().ConfigureAwait(false);

@@ -10,7 +10,9 @@ namespace KvStore.Grpc.Server;
 /// <param name="requestBytesMax">A larger request is refused, because its copies would not fit even if it were alone.</param>
 /// <param name="windows">The flow-control windows of the connections.</param>
 /// <param name="time">The clock for waiting requests.</param>
-public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestrelOptions windows, TimeProvider time)
+/// <param name="onRefused">Called for each request that gets <see cref="TooManyRequests"/>.</param>
+/// <param name="onEnded">See <see cref="AnswerBudget.OnEnded"/>.</param>
+public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestrelOptions windows, TimeProvider time, Action onRefused, Action onEnded)
 {
     /// <summary>Smaller requests are only counted as buffers of their connections.</summary>
     public const int SmallBytes = 32 << 10;
@@ -21,7 +23,7 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
     /// <summary>etcd's time limit for a request, and enough to end the calls of stalled clients.</summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(7);
 
-    private readonly AnswerBudget _turns = new(bytesMax, time);
+    private readonly AnswerBudget _turns = new(bytesMax, time) { OnEnded = onEnded };
 
     /// <summary>etcd's error, with the code that its server sends.</summary>
     public static GrpcStatus TooManyRequests { get; } = new(StatusCode.Unknown, "etcdserver: too many requests");
@@ -53,6 +55,7 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
             if (mayWait && await _turns.TakeInTurnAsync(Copies * bytes, new Holder(http.Abort, Connection: null), _waitMax, cancellationToken).ConfigureAwait(false) is { } held)
                 return new HeldRequest(_turns, held);
             connection.OnRefused();
+            onRefused();
             throw new GrpcException(TooManyRequests);
         }
         finally

@@ -7,9 +7,10 @@ namespace KvStore.Grpc.Server;
 /// <param name="count">The number of places.</param>
 /// <param name="bytesPerSecondMin">A client that reads at least so fast is never ended.</param>
 /// <param name="time">The clock for clients and waiting calls.</param>
-public sealed class StreamPlaces(int count, int bytesPerSecondMin, TimeProvider time)
+/// <param name="onEnded">See <see cref="AnswerBudget.OnEnded"/>.</param>
+public sealed class StreamPlaces(int count, int bytesPerSecondMin, TimeProvider time, Action onEnded)
 {
-    private readonly AnswerBudget _places = new(count, time);
+    private readonly AnswerBudget _places = new(count, time) { OnEnded = onEnded };
 
     public async ValueTask<StreamPlace> TakeAsync(GrpcCall call)
     {

@@ -1,0 +1,29 @@
+using KvStore.Grpc.Server;
+using KvStore.Node;
+
+namespace KvStore.Api;
+
+/// <summary>Counts the calls that are refused for load, by cause. Any thread.</summary>
+/// <param name="time">The clock for <paramref name="onRefused"/>.</param>
+/// <param name="onRefused">
+/// Gets a cause and its count, as often as <see cref="LogThrottle"/> allows. Each cause has its own limit, so a new one is told at once.
+/// </param>
+public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRefused)
+{
+    private const string Metric = "kvstore_overload_refusals_total";
+
+    private readonly Dictionary<Overload, LogThrottle> _counts = Overload.All.ToDictionary(static cause => cause, _ => new LogThrottle(time));
+
+    public void Count(Overload cause)
+    {
+        if (_counts[cause].IsToBeTold(out var count))
+            onRefused?.Invoke(cause, count);
+    }
+
+    internal void WriteTo(PrometheusText text)
+    {
+        text.Family(Metric);
+        foreach (var cause in Overload.All)
+            text.Sample(Metric, PrometheusText.Label("cause", cause.Cause), _counts[cause].Count);
+    }
+}
