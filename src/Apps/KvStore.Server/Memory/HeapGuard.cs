@@ -8,7 +8,11 @@ namespace KvStore.Server;
 /// large arrays only at the limit, and may then fail an allocation although other threads have just freed memory. And the shares of the
 /// budget can add up to more than the heap. Any thread.
 /// </summary>
-internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
+/// <remarks>
+/// A small heap is collected at once, while all threads stop. For a large one, that could cause an election. It is collected in the
+/// background instead, and its free part is large enough for the time that this takes.
+/// </remarks>
+internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHeap heap)
 {
     /// <summary>A connection that holds less has only a few small calls. It is closed last.</summary>
     private const long QuietConnectionBytes = 128 << 10;
@@ -27,6 +31,9 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
     private TimeSpan _lastCollection;
     private long _rounds;
     private long _closedAt;
+    private long? _awaitedAfter;
+
+    private bool IsLarge => heapBytes > ManagedHeap.StoppedBytesMax;
 
     /// <summary>The rest of the heap is for garbage, and for the collector's own tables.</summary>
     private long LiveBytesMax => heapBytes / 16 * 13;
@@ -51,25 +58,25 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
         {
             if (!IsDue(bytes))
                 return;
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
-            var live = GC.GetTotalMemory(forceFullCollection: false) + bytes;
+            if (IsLarge)
+            {
+                _awaitedAfter ??= heap.LastCollection;
+                Volatile.Write(ref _collectAbove, NextAfter(heap.UsedBytes + bytes));
+                heap.CollectInBackground();
+                return;
+            }
+
+            heap.Collect();
+            var live = heap.UsedBytes + bytes;
             // Small objects cannot use the gaps between large arrays.
-            if (live + GC.GetGCMemoryInfo().FragmentedBytes > LiveBytesMax)
+            if (live + heap.FragmentedBytes > LiveBytesMax)
                 Compact();
             Volatile.Write(ref _collectAbove, NextAfter(live));
             excess = live - LiveBytesMax;
         }
 
-        var sinceClosing = Stopwatch.GetElapsedTime(Volatile.Read(ref _closedAt));
-        var wanted = BytesToFree(heapBytes, excess, clients.HeldBytes + clients.LargeBytes(), sinceClosing);
-        if (wanted <= 0)
+        if (!CloseConnections(excess))
             return;
-        var closing = clients.ClosingBytes();
-        if (clients.Close(wanted - closing, QuietConnectionBytes))
-            Volatile.Write(ref _closedAt, Stopwatch.GetTimestamp());
-        else if (closing < wanted)
-            return;
-        clients.Trim();
         lock (_lock)
         {
             Volatile.Write(ref _collectAbove, LiveBytesMax);
@@ -77,23 +84,35 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
         }
     }
 
-    /// <summary>Call this with each tick.</summary>
+    /// <summary>Call this with each tick. After a collection in the background, it may close the connections that hold most.</summary>
     public void OnTick()
     {
         if (!_lock.TryEnter())
             return;
-        Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextAfter(GC.GetTotalMemory(forceFullCollection: false))));
-        _lock.Exit();
+        bool isCollected;
+        try
+        {
+            isCollected = _awaitedAfter is { } before && heap.LastCollection != before;
+            _awaitedAfter = isCollected ? null : _awaitedAfter;
+            Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextAfter(heap.UsedBytes)));
+        }
+        finally
+        {
+            _lock.Exit();
+        }
+
+        if (isCollected)
+            CloseConnections(heap.UsedBytes - LiveBytesMax);
     }
 
-    /// <summary>Compacts the heap if the runtime holds more than its share.</summary>
+    /// <summary>Compacts a small heap if the runtime holds more than its share. What a large one may borrow does not matter.</summary>
     public void GiveBackBorrowed()
     {
-        if (!_lock.TryEnter())
+        if (IsLarge || !_lock.TryEnter())
             return;
         try
         {
-            if (GC.GetGCMemoryInfo().TotalCommittedBytes > heapBytes)
+            if (heap.CommittedBytes > heapBytes)
                 Compact();
         }
         finally
@@ -117,22 +136,39 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients)
                 return true;
             if (attempt > 1)
                 Thread.Sleep(_lastCollection > _freeingTime ? _lastCollection : _freeingTime);
-            Compact();
+            // The runtime has just collected, and does so with each attempt. An election is only better than the end of the member.
+            if (!IsLarge || attempt > GentleAttemptsMax)
+                Compact();
+            _rounds++;
         }
 
         return true;
     }
 
-    /// <summary>Under the lock. Only this kind of collection also gives up the free space that is kept for small objects.</summary>
+    /// <summary>True if connections are about to give back memory.</summary>
+    private bool CloseConnections(long excess)
+    {
+        var sinceClosing = Stopwatch.GetElapsedTime(Volatile.Read(ref _closedAt));
+        var wanted = BytesToFree(heapBytes, excess, clients.HeldBytes + clients.LargeBytes(), sinceClosing);
+        if (wanted <= 0)
+            return false;
+        var closing = clients.ClosingBytes();
+        if (clients.Close(wanted - closing, QuietConnectionBytes))
+            Volatile.Write(ref _closedAt, Stopwatch.GetTimestamp());
+        else if (closing < wanted)
+            return false;
+        clients.Trim();
+        return true;
+    }
+
+    /// <summary>Under the lock.</summary>
     private void Compact()
     {
-        var paused = GC.GetTotalPauseDuration();
-        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        _lastCollection = GC.GetTotalPauseDuration() - paused;
+        _lastCollection = heap.Compact();
         _rounds++;
     }
 
-    private bool IsDue(int bytes) => GC.GetTotalMemory(forceFullCollection: false) + bytes > Volatile.Read(ref _collectAbove);
+    private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove);
 
     /// <summary>A heap that stays full must not be collected for each array.</summary>
     private long NextAfter(long usedBytes) => Math.Max(heapBytes / 16 * 11, usedBytes + ((heapBytes - usedBytes) / 4));

@@ -34,7 +34,7 @@ internal sealed class MemberMemory
         budget.Limit(Entries, peerBytes: []);
         if (!budget.IsLimited)
             return;
-        _guard = new HeapGuard(budget.HeapBytes, Clients);
+        _guard = new HeapGuard(budget.HeapBytes, Clients, new ManagedHeap());
         _own = new OwnMemoryGuard(
             budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed], TimeProvider.System);
         LargeArrays.Limit = new HeapLimit(budget.BufferBytes(int.MaxValue, share: 64), _guard.BeforeAllocation, _guard.TryMakeRoom);
