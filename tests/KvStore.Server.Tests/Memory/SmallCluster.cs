@@ -35,12 +35,13 @@ internal sealed class SmallCluster : IDisposable
         return UnsafeByteOperations.UnsafeWrap(noise);
     }
 
-    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false)
+    /// <summary>The election timeout is long, because other tests keep the machine busy.</summary>
+    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false, int electionMilliseconds = 5000)
     {
         var cluster = new SmallCluster();
         try
         {
-            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls);
+            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls, electionMilliseconds);
             return cluster;
         }
         catch
@@ -130,10 +131,9 @@ internal sealed class SmallCluster : IDisposable
         _folder.Dispose();
     }
 
-    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls)
+    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls, int electionMilliseconds)
     {
-        // Other tests keep the machine busy, which is no reason for an election.
-        string[] flags = ["--election-timeout=5000", "--heartbeat-interval=100", "--quota-backend-bytes=-1", .. hasTls ? await TlsFlagsAsync() : []];
+        string[] flags = [$"--election-timeout={electionMilliseconds}", "--heartbeat-interval=100", "--quota-backend-bytes=-1", .. hasTls ? await TlsFlagsAsync() : []];
         var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, mebibytes.Length, hasTls ? "https" : "http", _ => flags);
         foreach (var (member, bytes) in members.Zip(mebibytes.Select(static size => size * Mebi)))
         {
