@@ -4,7 +4,7 @@ namespace KvStore.Server;
 internal class ManagedHeap
 {
     /// <summary>
-    /// The largest heap that <see cref="HeapGuard"/> collects while all threads stop: that of a budget of 1 GiB. Such a collection
+    /// The largest heap that the member collects while all threads stop: that of a budget of 1 GiB. Such a collection
     /// took 0.4 s after 490 MiB of connections, so a larger one could outlast an election timeout.
     /// </summary>
     public const long StoppedBytesMax = 640L << 20;

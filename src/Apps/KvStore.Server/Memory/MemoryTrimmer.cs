@@ -15,16 +15,12 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     /// <summary>Fewer connections use less than 40 MiB, which is not worth a collection.</summary>
     private const int ClosedConnectionsMin = 1000;
 
-    /// <summary>
-    /// The collection stops all threads, for 0.4 s in that measurement. With a larger heap, it could take as long as an election timeout.
-    /// </summary>
-    private const long HeapBytesMax = 1L << 30;
-
     private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(5);
 
     /// <summary>The minimum time between two collections for clients that are gone, because each one stops the member.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMinutes(5);
 
+    private readonly ManagedHeap _heap = new();
     private readonly QuietTime _quiet = new(_lookAfter);
     private int _peak;
     private int _before;
@@ -73,8 +69,10 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         var started = Stopwatch.GetTimestamp();
         var before = Environment.WorkingSet;
         memory.Clients.Trim();
-        if (GC.GetTotalMemory(forceFullCollection: false) <= HeapBytesMax)
-            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        if (_heap.UsedBytes <= ManagedHeap.StoppedBytesMax)
+            _heap.Compact();
+        else
+            _heap.CollectInBackground();
         NativeHeap.Trim();
         logger.Info(message, ("connections", clients.Open), ("bytes", before - Environment.WorkingSet), ("took", Stopwatch.GetElapsedTime(started)));
     }
