@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
@@ -35,13 +36,29 @@ public sealed class RangeLengthTests : IDisposable
                 Change();
                 using var view = _machine.Keys.OpenView();
                 piece.Clear();
-                pieces.Next(view, piece, bytesMax);
+                pieces.Next(view, piece, bytesMax).Should().BeNull();
                 piece.WrittenCount.Should().BeInRange(1, Math.Max(bytesMax, pieces.PairBytesMax + 16));
                 sent.AddRange(piece.WrittenSpan);
             }
 
             sent.SequenceEqual(expected).Should().BeTrue($"round {round}");
         }
+    }
+
+    [Theory]
+    [InlineData("k", "longer")]
+    [InlineData("k", "")]
+    [InlineData("other", "v")]
+    public void Pieces_FromAStoreWithOtherPairs_AreAnError(string key, string value)
+    {
+        using Machine damaged = new(), repaired = new();
+        damaged.Put("k", "v");
+        repaired.Put(key, value);
+        using var measured = damaged.Keys.OpenView();
+        using var renewed = repaired.Keys.OpenView();
+        RangePieces.Measure(measured, new RangeRequest { Key = Machine.Bytes("k") }.ToByteArray(), out var pieces).Should().BeNull();
+
+        pieces!.Next(renewed, new ByteWriter(), 1000).Should().Be(EtcdErrors.Corrupt);
     }
 
     [Fact]

@@ -55,39 +55,44 @@ public sealed class RangePieces
 
     /// <summary>
     /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another reader that has
-    /// <see cref="Revision"/>.
+    /// <see cref="Revision"/>. If that has other pairs than were measured, the store was repaired meanwhile. The result is then an error,
+    /// and the piece must not be sent.
     /// </summary>
-    public void Next(MvccReader reader, ByteWriter body, int bytesMax)
+    public EtcdError? Next(MvccReader reader, ByteWriter body, int bytesMax)
     {
         var start = body.WrittenCount;
         body.Reserve(Math.Min(BytesLeft + EndBytesMax, Math.Max(bytesMax, PairBytesMax + EndBytesMax)));
-        WritePairs(reader, body, start + bytesMax - EndBytesMax);
+        if (!TryWritePairs(reader, body, start + bytesMax - EndBytesMax))
+            return EtcdErrors.Corrupt;
         if (_pairsLeft == 0)
             body.Write(_end.WrittenSpan);
         BytesLeft -= body.WrittenCount - start;
-        Check.That(_pairsLeft == 0 ? BytesLeft == 0 : BytesLeft > 0, "the pieces of a range have the measured length");
+        return (_pairsLeft == 0 ? BytesLeft == 0 : BytesLeft > 0) ? null : EtcdErrors.Corrupt;
     }
 
-    private void WritePairs(MvccReader reader, ByteWriter body, int endMax)
+    private bool TryWritePairs(MvccReader reader, ByteWriter body, int endMax)
     {
         var range = Fields(_request);
         var start = body.WrittenCount;
         var cursor = reader.Seek(_next, range.End, Revision);
         while (_pairsLeft > 0)
         {
-            Check.That(cursor.MoveNext(), "a range has the measured pairs");
+            if (!cursor.MoveNext())
+                return false;
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
             if (body.WrittenCount > start && RangeLength.OfPair(range, cursor.Key, version) > endMax - body.WrittenCount)
             {
                 _next = cursor.Key.ToArray();
-                return;
+                break;
             }
 
             RangeEvaluator.WritePair(reader, range, cursor.Key, version, body);
             _pairsLeft--;
         }
+
+        return true;
     }
 
     private static RangeFields Fields(ReadOnlyMemory<byte> request)

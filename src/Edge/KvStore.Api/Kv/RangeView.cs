@@ -47,11 +47,11 @@ internal sealed class RangeView : IDisposable
                 Renew();
             if (_view is null)
                 return EtcdErrors.Compacted;
-            _pieces.Next(_view, piece, bytesMax);
+            var error = _pieces.Next(_view, piece, bytesMax);
             _view.PauseList();
-            if (_pieces.BytesLeft == 0)
+            if (error is not null || _pieces.BytesLeft == 0)
                 Close();
-            return null;
+            return error;
         }
     }
 
