@@ -78,7 +78,7 @@ public sealed class CrashTests
         var calls = fixture.Disk.Calls;
         Invoking(log.Sync).Should().ThrowExactly<StorageException>();
         Invoking(() => log.Append(null, LogFixture.Entries(2, 1))).Should().ThrowExactly<StorageException>();
-        Invoking(() => log.MarkSnapshot(new LogIndex(1), new Term(1), default)).Should().ThrowExactly<StorageException>();
+        Invoking(() => log.MarkSnapshot(new LogIndex(1), new Term(1))).Should().ThrowExactly<StorageException>();
         Invoking(() => log.RemovePrefix(LogIndex.Zero)).Should().ThrowExactly<StorageException>();
         log.Dispose();
         fixture.Disk.Calls.Should().Be(calls);

@@ -17,7 +17,7 @@ public sealed class DecoderFuzzTests
         var log = fixture.Open();
         log.Append(State(1, commit: 2), Entries(1, 4, bytes: 60));
         log.Sync();
-        log.MarkSnapshot(new LogIndex(2), new Term(1), "m"u8);
+        log.MarkSnapshot(new LogIndex(2), new Term(1));
         log.Append(State(2), Entries(5, 4, term: 2, bytes: 60));
         log.Sync();
         fixture.Disk.Kill();
@@ -124,7 +124,7 @@ public sealed class DecoderFuzzTests
                     break;
                 case 1:
                     var index = prng.Chance(1, 20) ? prng.NextUInt64() : (ulong)prng.Below(4);
-                    buffer.AddMark(new WalSnapshot(new LogIndex(index), new Term(1), default), prng.Chance(1, 2), 0);
+                    buffer.AddMark(new LogMark(new LogIndex(index), new Term(1), []), prng.Chance(1, 2), 0);
                     break;
                 case 2 when prng.Chance(1, 4):
                     buffer.AddSeal(0);

@@ -14,7 +14,7 @@ public sealed class EntryReadingTests
         var (fixture, chance) = (new LogFixture(seed, segmentBytes), new Prng(seed));
         fixture.Options = fixture.Options with { LoadedBytesMax = 3 * bytesMax };
         var log = fixture.Open();
-        var (model, commit, start) = (new List<LogEntry>(), 0, 0);
+        var (model, commit, mark, start) = (new List<LogEntry>(), 0, 0, 0);
         for (ulong term = 1; term < 80; term++)
         {
             var kept = chance.Chance(1, 3) ? (int)chance.Between(commit, model.Count) : model.Count;
@@ -22,12 +22,12 @@ public sealed class EntryReadingTests
             model = [.. model[..kept], .. entries];
             commit = (int)chance.Between(commit, kept);
             log.Append(LogFixture.State(term, commit: (ulong)commit), entries);
-            var first = Math.Max(start, (int)fixture.Recovered.Start.Index.Value);
-            if (commit > first && chance.Chance(1, 20))
+            if (commit > mark && chance.Chance(1, 5))
             {
-                start = (int)chance.Between(first + 1, commit);
-                log.MarkSnapshot(model[start - 1].Index, model[start - 1].Term, []);
-                log.RemovePrefix(model[start - 1].Index);
+                mark = (int)chance.Between(mark + 1, commit);
+                start = chance.Chance(1, 4) ? (int)chance.Between(start, mark) : start;
+                log.MarkFlushed(new LogIndex((ulong)mark), new LogIndex((ulong)start));
+                log.RemovePrefix(new LogIndex((ulong)start));
             }
 
             log.Sync();
@@ -35,7 +35,7 @@ public sealed class EntryReadingTests
             {
                 log.Dispose();
                 log = fixture.Open();
-                fixture.Recovered.Mark.Value.Should().Be((ulong)start);
+                (log.Mark.Value, log.FirstIndex.Value).Should().Be(((ulong)mark, (ulong)start + 1));
                 Show(fixture.Recovered.Entries).Should().Equal(Show(model[(int)fixture.Recovered.Start.Index.Value..]));
                 fixture.Recovered.Entries.Where(entry => entry.Index.Value <= (ulong)commit).Sum(static entry => entry.Data.Length)
                     .Should().BeLessThanOrEqualTo(3 * bytesMax);
@@ -59,6 +59,62 @@ public sealed class EntryReadingTests
             file.WriteAt(1000, "damage"u8);
 
         Invoking(() => Read(log, new LogIndex(1))).Should().ThrowExactly<StorageException>().WithMessage("*damaged*entry 2 cannot be read");
+    }
+
+    /// <summary>The start would refuse the damage if it read these segments.</summary>
+    [Fact]
+    public void KeptSegments_AreReadOnlyForAMember()
+    {
+        var fixture = WithKeptSegments();
+        fixture.Disk.FlipBit(fixture.Segments()[1], 1000, 0);
+        using var log = fixture.Open();
+
+        (log.FirstIndex.Value, fixture.Recovered.Entries[0].Index.Value).Should().Be((1UL, 101UL));
+        Show(Read(log, new LogIndex(50))).Should().Equal(Show(LogFixture.Entries(50, 71, bytes: 500)));
+        Invoking(() => Read(log, new LogIndex(1))).Should().ThrowExactly<StorageException>().WithMessage("*damaged*");
+    }
+
+    [Fact]
+    public void KeptSegments_DeletedByHand_AreNotMissed()
+    {
+        var fixture = WithKeptSegments();
+        fixture.Disk.Delete(fixture.Segments()[2]);
+        using var log = fixture.Open();
+
+        log.FirstIndex.Value.Should().Be(22, "a segment has seven entries");
+        Read(log, log.FirstIndex).Should().HaveCount(99);
+    }
+
+    [Fact]
+    public void KeptSegments_OnAFullDisk_GoAtTheStart()
+    {
+        var fixture = WithKeptSegments();
+        fixture.Disk.CapacityBytes = fixture.Disk.UsedBytes;
+        using var log = fixture.Open();
+
+        log.FirstIndex.Value.Should().Be(99);
+        log.Append(null, LogFixture.Entries(121, 50, bytes: 500));
+        log.Sync();
+    }
+
+    [Fact]
+    public void EntryDeepInASegment_IsFoundInShortSteps()
+    {
+        var fixture = new LogFixture(segmentBytes: 10 << 20);
+        using (var written = fixture.Open())
+        {
+            written.Append(LogFixture.State(1, commit: 10), LogFixture.Entries(1, 10, bytes: 1_000_000));
+            written.MarkFlushed(new LogIndex(10), start: LogIndex.Zero);
+            written.Append(null, LogFixture.Entries(11, 1, bytes: 1_000_000));
+            written.Sync();
+        }
+
+        using var log = fixture.Open();
+        var (read, calls) = (new List<LogEntry>(), 0);
+        for (; read.Count == 0; calls++)
+            log.ReadSome(new LogIndex(9), log.LastIndex, bytesMax: 1 << 20, read);
+
+        (calls, read.Single().Index.Value).Should().Be((2, 9UL));
     }
 
     [Fact]
@@ -88,11 +144,23 @@ public sealed class EntryReadingTests
         fixture.Recovered.Entries[^1].Index.Value.Should().Be(1000);
     }
 
+    /// <summary>120 entries, of which the store has 100.</summary>
+    private static LogFixture WithKeptSegments()
+    {
+        var fixture = new LogFixture();
+        using var log = fixture.Open();
+        log.Append(LogFixture.State(1, commit: 100), LogFixture.Entries(1, 100, bytes: 500));
+        log.MarkFlushed(new LogIndex(100), start: LogIndex.Zero);
+        log.Append(null, LogFixture.Entries(101, 20, bytes: 500));
+        log.Sync();
+        return fixture;
+    }
+
     private static List<LogEntry> Read(WriteAheadLog log, LogIndex from)
     {
         var read = new List<LogEntry>();
         while (from + (ulong)read.Count <= log.LastIndex)
-            log.ReadSome(from + (ulong)read.Count, log.LastIndex, read);
+            log.ReadSome(from + (ulong)read.Count, log.LastIndex, bytesMax: 50_000, read);
         return read;
     }
 

@@ -75,7 +75,7 @@ internal sealed class LogLife
                 Mark(log);
                 break;
             default:
-                log.RemovePrefix(LogIndex.Min(Now.MarkIndex, new LogIndex((ulong)_prng.Below((int)Now.MarkIndex.Value + 1))));
+                log.RemovePrefix(new LogIndex(_prng.Below(log.FirstIndex.Value)));
                 OnSynced();
                 break;
         }
@@ -112,8 +112,10 @@ internal sealed class LogLife
         var index = fromLeader ? committed + (ulong)_prng.Below(30) : Now.MarkIndex + (ulong)_prng.Below((int)(committed - Now.MarkIndex) + 1);
         var known = Now.Entries.Where(e => e.Index == index).Select(e => (Term?)e.Term).FirstOrDefault() ?? (index == Now.MarkIndex ? Now.MarkTerm : null);
         var term = known ?? Now.LastTerm;
-        var membership = $"m{_prng.Below(1000)}";
-        _possible.Add(Now.WithMark(index, term, membership));
-        log.MarkSnapshot(index, term, System.Text.Encoding.UTF8.GetBytes(membership));
+        _possible.Add(Now.WithMark(index, term));
+        if (fromLeader || _prng.Chance(1, 3))
+            log.MarkSnapshot(index, term);
+        else
+            log.MarkFlushed(index, start: new LogIndex(_prng.Below(index.Value + 1)));
     }
 }

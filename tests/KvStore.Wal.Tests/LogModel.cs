@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Wal.Tests;
 
 /// <summary>A simple model of a log's contents. Immutable: every change gives the next state.</summary>
-internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term MarkTerm, string Membership, IReadOnlyList<LogEntry> Entries)
+internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term MarkTerm, IReadOnlyList<LogEntry> Entries)
 {
-    public static readonly LogModel Empty = new(default, LogIndex.Zero, Term.Zero, "", []);
+    public static readonly LogModel Empty = new(default, LogIndex.Zero, Term.Zero, []);
 
     public LogIndex Last => Entries.Count > 0 ? Entries[^1].Index : MarkIndex;
 
@@ -14,12 +14,12 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
     public LogModel With(LogEntry entry) =>
         this with { Entries = [.. Entries.TakeWhile(e => e.Index < entry.Index), entry] };
 
-    public LogModel WithMark(LogIndex index, Term term, string membership)
+    public LogModel WithMark(LogIndex index, Term term)
     {
         var known = index == MarkIndex || Entries.Any(e => e.Index == index && e.Term == term);
         return this with
         {
-            MarkIndex = index, MarkTerm = term, Membership = membership,
+            MarkIndex = index, MarkTerm = term,
             Entries = known ? [.. Entries.Where(e => e.Index > index)] : [],
         };
     }
@@ -35,9 +35,9 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
     }
 
     public static LogModel Of(WalRecovery recovered) => new(
-        recovered.HardState, recovered.Start.Index, recovered.Start.Term, System.Text.Encoding.UTF8.GetString(recovered.Start.Membership.Span), recovered.Entries);
+        recovered.HardState, recovered.Start.Index, recovered.Start.Term, recovered.Entries);
 
     public override string ToString() =>
-        $"{HardState} mark {MarkIndex}/{MarkTerm}/{Membership} entries "
+        $"{HardState} mark {MarkIndex}/{MarkTerm} entries "
         + string.Join(' ', Entries.Select(e => $"{e.Index}/{e.Term}:{(byte)e.Kind}:{Crc32C.Of(e.Data.Span):x}"));
 }

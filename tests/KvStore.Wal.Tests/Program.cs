@@ -30,7 +30,7 @@ public static class Program
             output.Write(System.Text.Encoding.ASCII.GetBytes((next + 2).ToString(CultureInfo.InvariantCulture) + "\n"));
             if (next % 50 == 0)
             {
-                log.MarkSnapshot(new LogIndex(next - 1), new Term(1), "m"u8);
+                log.MarkSnapshot(new LogIndex(next - 1), new Term(1));
                 log.RemovePrefix(new LogIndex(next - 1));
             }
         }

@@ -132,13 +132,12 @@ public sealed class WriteAheadLogTests
     {
         var log = _fixture.Open();
         log.Append(State(1, commit: 6), Entries(1, 10));
-        log.MarkSnapshot(new LogIndex(6), new Term(1), "abc"u8);
+        log.MarkSnapshot(new LogIndex(6), new Term(1));
         log.FirstIndex.Should().Be(new LogIndex(7));
         log.LastIndex.Should().Be(new LogIndex(10));
         log.Sync();
         var recovered = _fixture.Recover();
         recovered.MarkIndex.Should().Be(new LogIndex(6));
-        recovered.Membership.Should().Be("abc");
         AssertSame(Entries(7, 4), recovered.Entries);
     }
 
@@ -149,7 +148,7 @@ public sealed class WriteAheadLogTests
     {
         var log = _fixture.Open();
         log.Append(null, Entries(1, 10));
-        log.MarkSnapshot(new LogIndex(index), new Term(term), "m"u8);
+        log.MarkSnapshot(new LogIndex(index), new Term(term));
         log.LastIndex.Should().Be(new LogIndex(index));
         log.Append(State(term, commit: index + 1), Entries(index + 1, 1, term));
         log.Sync();
@@ -165,7 +164,7 @@ public sealed class WriteAheadLogTests
         log.Append(State(3, vote: 5, commit: 150), Entries(1, 200, term: 3));
         log.Sync();
         var before = _fixture.Segments().Length;
-        log.MarkSnapshot(new LogIndex(150), new Term(3), "m"u8);
+        log.MarkSnapshot(new LogIndex(150), new Term(3));
         log.RemovePrefix(new LogIndex(120));
         _fixture.Segments().Length.Should().BeLessThan(before);
         log.BytesOnDisk.Should().Be(_fixture.Segments().Sum(s => (long)_fixture.Disk.ReadAll(s).Length));

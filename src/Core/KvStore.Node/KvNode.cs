@@ -76,7 +76,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
         };
 
-        _logHandler = new LogLane(_log, sender, logTo, Vitals.Log, new FirstPromise(restored.Raft.HardState, platform.BeforePromise));
+        var trimmer = new LogTrimmer(options, _log, platform.Files, platform.Trace);
+        _logHandler = new LogLane(_log, trimmer, sender, logTo, Vitals.Log, new FirstPromise(restored.Raft.HardState, platform.BeforePromise));
         _consensus = platform.Lanes.Create("consensus", options.ConsensusInboxMax, options.ConsensusBatchMax, consensusLane, LaneRunPolicy.AnyPoster);
         _logLane = platform.Lanes.Create("log", options.LogInboxMax, options.LogInboxMax, _logHandler, LaneRunPolicy.LoneCallers);
         _apply = platform.Lanes.Create("apply", options.ApplyInboxMax, options.ApplyBatchMax, applyLane, LaneRunPolicy.Callers);

@@ -134,11 +134,10 @@ public sealed record NodeOptions
     public WatchLaneOptions Watch { get; init; } = new() { Prng = new Prng(0) };
 
     /// <summary>
-    /// The maximum number of bytes of applied entries in the log; at least half of it is kept. They are for members that were
-    /// disconnected, because a member whose missing entries are gone needs a snapshot of the whole store. 64 MiB is half a minute
-    /// of ten thousand small writes per second. They are on disk; but older releases read them all into memory when they start.
+    /// The bytes of the log that need no free space and no member that lacks them; at least half of it is always kept. So a member that
+    /// was disconnected for a moment needs no snapshot, however full the disk is. <see cref="LogTrimmer"/> keeps more if that helps.
     /// </summary>
-    public long CatchUpBytesMax { get; init; } = 64L << 20;
+    public long CatchUpBytes { get; init; } = 64L << 20;
 
     /// <summary>Above this many bytes of entries in memory, a leader frees even those that a follower is waiting for, and reads them again.</summary>
     public long LoadedLogBytesMax { get; init; } = 16L << 20;
@@ -150,8 +149,8 @@ public sealed record NodeOptions
     public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The number of applied entries to keep, if the operator sets it and they fit in <see cref="CatchUpBytesMax"/>. Null: only the number of bytes
-    /// counts, except on a lone member (<see cref="LoneCatchUpEntries"/>).
+    /// The number of applied entries to keep, if the operator sets it and the disk has room. The receiver of a snapshot still gets all
+    /// later entries. Null: the members that are behind decide, except on a lone member (<see cref="LoneCatchUpEntries"/>).
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
 

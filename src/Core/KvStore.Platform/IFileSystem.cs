@@ -40,6 +40,9 @@ public interface IFileSystem
 
     /// <summary>Like <see cref="Lock"/>, with the system's other kind of lock, which covers bytes. etcd uses it for its log.</summary>
     IDisposable LockContents(string path) => Lock(path);
+
+    /// <summary>The size and the free space of the disk that has a directory.</summary>
+    DiskSpace SpaceOf(string directory) => DiskSpace.Unlimited;
 }
 
 /// <summary>An open file. One owner at a time. <see cref="IFileSystem"/> describes how it may fail.</summary>

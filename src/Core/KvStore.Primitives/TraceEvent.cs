@@ -121,4 +121,9 @@ public enum TraceKind
 
     /// <summary>A = watchers that became unsynced.</summary>
     WatchersLagging,
+
+    // Log (at the end, because the numbers are public)
+
+    /// <summary>A = first entry that the log has now. Earlier ones were kept for a member that is behind; Detail says why they are gone.</summary>
+    WalGivenUp,
 }

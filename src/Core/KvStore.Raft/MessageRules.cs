@@ -15,6 +15,14 @@ internal static class MessageRules
     /// <summary>Only the leader of the message's term sends these messages.</summary>
     public static bool IsOfLeader(RaftMessageKind kind) => kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
 
+    /// <summary>The last entry that the sender of a request for votes, or of its rejection, knows to be committed. Zero for other messages.</summary>
+    public static (LogIndex Index, Term Term) CommittedIn(in RaftMessage message) => message.Kind switch
+    {
+        RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse when message.Reject => (message.Index, message.LogTerm),
+        RaftMessageKind.Vote or RaftMessageKind.PreVote => (message.Commit, message.CommitTerm),
+        _ => default,
+    };
+
     /// <summary>The reason why a message is invalid, or null if it is valid.</summary>
     public static string? Fault(in RaftMessage message, MemberId self)
     {

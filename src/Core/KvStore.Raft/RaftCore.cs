@@ -33,7 +33,7 @@ public sealed class RaftCore
         Options = options;
         _prng = prng;
         var start = restored.Start;
-        Log = new RaftLog(start.Index, start.Term, restored.Entries, options.ChunkEntriesMax);
+        Log = new RaftLog(start.Index, start.Term, restored.EarlierTerms, restored.Entries, options.ChunkEntriesMax);
         Membership = restored.Membership;
         Term = restored.HardState.Term;
         _vote = restored.HardState.Vote;
@@ -61,8 +61,8 @@ public sealed class RaftCore
 
     public LogIndex FirstIndex => Log.FirstIndex;
 
-    /// <summary>The size of all entries of the log; <see cref="CompactLog"/> removes them.</summary>
-    public long LogBytes => Log.Bytes;
+    /// <summary>The first entry that any member may still need, or zero. Set it on a leader; its heartbeats set it on the others, which may lead next.</summary>
+    public LogIndex NeededFrom { get; set; }
 
     public long UnappliedBytes => Log.UncommittedBytes + Log.BacklogBytes;
 
@@ -278,6 +278,13 @@ public sealed class RaftCore
     /// </summary>
     public void UnloadLog(long bytesMax) => Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
+    /// <summary>Reports the appends that were sent for one of <see cref="Ready.AppendsFromDisk"/>: the last entry and the cost of each.</summary>
+    public void SentFromDisk(in RaftMessage append, ReadOnlySpan<(LogIndex Last, long Bytes)> sent)
+    {
+        if (Role == RaftRole.Leader && append.Term == Term)
+            _leader.OnSentFromDisk(append, sent);
+    }
+
     /// <summary>The term of an entry, or null if the log does not contain the index.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
@@ -293,10 +300,7 @@ public sealed class RaftCore
         if (Role != RaftRole.Leader)
             return;
         foreach (var peer in _leader.Peers)
-        {
-            destination.Add(new PeerStatus(
-                peer.Member, peer.IsLearner, peer.State, peer.Match, peer.Next, peer.IsWorking, peer.Inflights.Count, peer.Inflights.Bytes) { IsPrompt = peer.IsPrompt });
-        }
+            destination.Add(peer.Status);
     }
 
     /// <summary>Returns all pending work, or false if there is none. <see cref="Ready"/> describes the order in which to do it.</summary>
@@ -522,12 +526,7 @@ public sealed class RaftCore
     // in its log is committed. And a learner that does not know of its promotion would not stand for election, nor vote for members with a shorter log.
     private void LearnCommit(in RaftMessage message)
     {
-        var (index, term) = message.Kind switch
-        {
-            RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse when message.Reject => (message.Index, message.LogTerm),
-            RaftMessageKind.Vote or RaftMessageKind.PreVote => (message.Commit, message.CommitTerm),
-            _ => default,
-        };
+        var (index, term) = MessageRules.CommittedIn(message);
         if (index > LogIndex.Zero && Role != RaftRole.Leader && Installing is null && Log.Matches(index, term))
             Log.CommitTo(index);
     }
@@ -561,13 +560,13 @@ public sealed class RaftCore
     {
         // A founding member starts with log entries that make it a member, or after a first entry that all founding members have.
         Check.That(
-            LogIndex.Max(Log.StartIndex, restored.Applied) > LogIndex.Zero || restored.Membership.Voters.Count == 0,
+            LogIndex.Max(restored.Start.Index, restored.Applied) > LogIndex.Zero || restored.Membership.Voters.Count == 0,
             "a membership comes from the start of the log or from entries that were applied");
-        Check.That(restored.Applied >= Log.StartIndex, "the state machine has applied all entries removed from the log");
+        Check.That(restored.Applied >= restored.Start.Index, "the state machine has applied all entries removed from the log");
         // The store may have been flushed after the last hard state (R11). All entries that it applied were committed.
         var known = LogIndex.Max(LogIndex.Max(restored.HardState.Commit, restored.Applied), Log.CommittedByMembership());
-        Log.Tail.RestoreCommit(LogIndex.Max(restored.HardState.Commit, Log.StartIndex));
-        Log.Restore(LogIndex.Max(LogIndex.Min(known, Log.LastIndex), Log.StartIndex), LogIndex.Min(restored.Applied, Log.LastIndex));
+        Log.Tail.RestoreCommit(LogIndex.Max(restored.HardState.Commit, restored.Start.Index));
+        Log.Restore(LogIndex.Max(LogIndex.Min(known, Log.LastIndex), restored.Start.Index), LogIndex.Min(restored.Applied, Log.LastIndex));
         if (Log.LastTerm > Term)
             Term = Log.LastTerm;
         if (known <= Log.LastIndex)

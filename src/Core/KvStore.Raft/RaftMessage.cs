@@ -82,7 +82,10 @@ public enum RaftMessageKind : byte
     /// </summary>
     AppendResponse = 6,
 
-    /// <summary>Commit is never above the index that the peer has acknowledged. Token identifies the round.</summary>
+    /// <summary>
+    /// Commit is never above the index that the peer has acknowledged. Token identifies the round. HintIndex is
+    /// <see cref="RaftCore.NeededFrom"/>; older releases send zero there, and ignore it.
+    /// </summary>
     Heartbeat = 7,
 
     /// <summary>

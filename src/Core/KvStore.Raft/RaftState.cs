@@ -12,8 +12,11 @@ public sealed record RaftState
 {
     public required HardState HardState { get; init; }
 
-    /// <summary>The last entry before the log's first one.</summary>
+    /// <summary>The last entry before <see cref="Entries"/>.</summary>
     public required SnapshotMetadata Start { get; init; }
+
+    /// <summary>If entries up to Start are kept on disk: their terms, each with its first index. The first pair is the entry before the log.</summary>
+    public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 
     /// <summary>The entries after Start.Index, without a gap, all of them on disk.</summary>
     public required IReadOnlyList<LogEntry> Entries { get; init; }

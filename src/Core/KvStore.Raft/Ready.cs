@@ -20,7 +20,7 @@ public sealed class Ready
 
     internal List<RaftMessage> NowList { get; } = [];
 
-    internal List<(RaftMessage Append, LogIndex Last)> FromDiskList { get; } = [];
+    internal List<DiskAppends> FromDiskList { get; } = [];
 
     internal List<RaftMessage> AfterPersistList { get; } = [];
 
@@ -42,10 +42,10 @@ public sealed class Ready
     public IReadOnlyList<RaftMessage> MessagesNow => NowList;
 
     /// <summary>
-    /// Appends without their entries, which <see cref="RaftCore.UnloadLog"/> has freed. Add the entries up to Last from the log on disk.
-    /// Send them before the later appends to the same peer; otherwise it rejects those, and gets them again.
+    /// Peers that need entries which are only on disk. Read and send them, and report each request once to
+    /// <see cref="RaftCore.SentFromDisk"/>. The peer gets no other appends until then.
     /// </summary>
-    public IReadOnlyList<(RaftMessage Append, LogIndex Last)> AppendsFromDisk => FromDiskList;
+    public IReadOnlyList<DiskAppends> AppendsFromDisk => FromDiskList;
 
     /// <summary>Messages that may be sent only when everything up to <see cref="PersistMark"/> is on disk.</summary>
     public IReadOnlyList<RaftMessage> MessagesAfterPersist => AfterPersistList;
@@ -100,6 +100,14 @@ public sealed class Ready
         LeaderChanged = false;
     }
 }
+
+/// <summary>A request to send entries from the log on disk.</summary>
+/// <param name="First">The first append, without its entries.</param>
+/// <param name="Last">The last entry that may be sent.</param>
+/// <param name="AppendBytesMax">The cost of the entries of one append; a larger entry is sent alone.</param>
+/// <param name="AppendsMax">The number of appends for which the peer's window has room.</param>
+/// <param name="BytesMax">No further append is begun after entries of this cost.</param>
+public readonly record struct DiskAppends(RaftMessage First, LogIndex Last, long AppendBytesMax, int AppendsMax, long BytesMax);
 
 /// <summary>
 /// Identifies one Ready whose contents must be on disk. Marks increase. Reporting one also reports all earlier ones, because the log is written in order.

@@ -3,41 +3,51 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Where the entries of the log are on disk. It knows the place of one entry for each run: the entries up to the next run follow it in
-/// the same segment, in order. A run ends with its segment, and where entries were overwritten.
+/// Where to begin the search for an entry on disk. A place says that its entry, and all later ones, were written there or after it. This stays
+/// true when entries are overwritten. The name of a segment says the same, so places only save time, and only the latest are remembered.
 /// </summary>
 internal sealed class EntryPlaces
 {
-    /// <summary>A read skips at most this much. A log of 200 MiB has 800 runs.</summary>
+    /// <summary>A search for a recent entry skips at most this much.</summary>
     private const long RunBytes = 256 << 10;
 
-    private readonly List<EntryPlace> _runs = new(capacity: 1024);
+    /// <summary>Enough for the last 256 MiB of the log.</summary>
+    private const int PlacesMax = 1024;
+
+    private readonly Queue<EntryPlace> _places = new(PlacesMax);
+    private EntryPlace _run;
     private LogIndex _last;
 
     /// <summary>Call this for every entry record, in the order of the files.</summary>
-    public void Add(LogIndex index, SegmentName segment, long offset)
+    public void OnWritten(LogIndex index, ulong sequence, long offset)
     {
-        var follows = index == _last.Next;
+        var follows = index == _last.Next && sequence == _run.Sequence && offset - _run.Offset < RunBytes;
         _last = index;
-        if (follows && _runs is [.., var run] && run.Segment == segment && offset - run.Offset < RunBytes)
-            return;
-        while (_runs.Count > 0 && _runs[^1].Index >= index)
-            _runs.RemoveAt(_runs.Count - 1);
-        _runs.Add(new EntryPlace(index, segment, offset));
+        if (!follows)
+            Add(_run = new EntryPlace(index, sequence, offset));
     }
 
-    /// <summary>Call this when the log has been emptied.</summary>
-    public void Clear() => _runs.Clear();
-
-    public void ForgetBefore(SegmentName first) => _runs.RemoveAll(run => run.Segment.Sequence < first.Sequence);
-
-    /// <summary>The start of the run that contains an entry, and the last index of that run.</summary>
-    public (EntryPlace Start, LogIndex Last) RunOf(LogIndex index)
+    public void Add(EntryPlace place)
     {
-        var run = _runs.FindLastIndex(run => run.Index <= index);
-        Check.That(run >= 0 && index <= _last, "only entries of the log are read from disk");
-        return (_runs[run], run + 1 < _runs.Count ? _runs[run + 1].Index.Previous : _last);
+        if (_places.Count == PlacesMax)
+            _places.Dequeue();
+        _places.Enqueue(place);
+    }
+
+    /// <summary>The last place that is known not to be after an entry.</summary>
+    public EntryPlace Before(LogIndex index, List<SegmentExtent> segments)
+    {
+        var segment = segments.FindLastIndex(segment => segment.Name.FirstIndex <= index);
+        // Entries that a later leader has overwritten may lie below the first index of the oldest segment.
+        var best = new EntryPlace(index, segments[Math.Max(segment, 0)].Name.Sequence, 0);
+        foreach (var place in _places)
+        {
+            if (place.Index <= index && (place.Sequence, place.Offset).CompareTo((best.Sequence, best.Offset)) > 0)
+                best = place;
+        }
+
+        return best;
     }
 }
 
-internal readonly record struct EntryPlace(LogIndex Index, SegmentName Segment, long Offset);
+internal readonly record struct EntryPlace(LogIndex Index, ulong Sequence, long Offset);

@@ -1,13 +1,17 @@
 using KvStore.Platform;
+using KvStore.Primitives;
 
 namespace KvStore.Wal;
 
 /// <summary>
 /// Reads an existing log, repairs its end and returns the position where writing continues. It changes nothing on disk until the
-/// whole log is checked, so a log that is refused can still be examined.
+/// log is checked, so a log that is refused can still be examined. Segments before the mark are only for other members, and are not read.
 /// </summary>
 internal sealed class LogOpening
 {
+    /// <summary>Enough for the three records with which a segment begins, as a rule.</summary>
+    private const int HeadBytes = 4096;
+
     private readonly LogDirectory _directory;
     private readonly WalOptions _options;
     private readonly Replay _replay;
@@ -30,7 +34,9 @@ internal sealed class LogOpening
     /// <summary>True if the last segment is sealed: writing continues in a new one.</summary>
     public bool IsSealed => _replay.IsSealed;
 
-    public WalSnapshot Mark => _replay.Snapshot;
+    public LogMark Mark => _replay.Snapshot;
+
+    public TermRuns Terms => _replay.Terms;
 
     public EntryPlaces Places => _replay.Places;
 
@@ -40,8 +46,15 @@ internal sealed class LogOpening
 
     public WalRecovery Run(List<SegmentName> names)
     {
-        ReadAll(NewestRun(names));
-        var recovery = _replay.Finish(_directory, _tail.TornBytes);
+        names = NewestRun(names);
+        var kept = CountKept(names);
+        // After a disk has filled up, the member needs this space to start at all.
+        if (kept > 0 && _directory.Space().SpareBytes(heldBytes: 0, _options.SegmentBytes, storeFileBytes: 0) == 0)
+            _stale.AddRange(names[..kept]);
+        else
+            Measure(names[..kept]);
+        ReadAll(names[kept..]);
+        var recovery = _replay.Finish(_directory, Segments, _tail.TornBytes);
         if (_options.Identity is { } expected && expected != recovery.Identity)
             throw new StorageException(StorageFailure.Corrupt, $"the log belongs to {recovery.Identity}, not to {expected}");
         foreach (var name in _stale)
@@ -64,6 +77,32 @@ internal sealed class LogOpening
         return names[start..];
     }
 
+    /// <summary>The number of segments that end before the mark in the head of the last one. Zero if that head is damaged.</summary>
+    private int CountKept(List<SegmentName> names)
+    {
+        if (names.Count == 1)
+            return 0;
+        using var file = _directory.OpenForReading(names[^1]);
+        var reader = new SegmentReader(file, names[^1].Sequence, HeadBytes);
+        if (!(reader.MoveNext() && reader.MoveNext() && reader.MoveNext()) || LogMark.Read(reader.Payload) is not { } mark)
+            return 0;
+        var count = 0;
+        while (count + 1 < names.Count && names[count + 1].FirstIndex <= mark.Index.Next)
+            count++;
+        return count;
+    }
+
+    private void Measure(List<SegmentName> names)
+    {
+        foreach (var name in names)
+        {
+            if (name.FirstIndex == LogIndex.Zero)
+                throw WalErrors.Damaged(_directory.PathOf(name), 0, "the name of the segment is invalid");
+            using var file = _directory.OpenForReading(name);
+            Segments.Add(new SegmentExtent(name, file.Length));
+        }
+    }
+
     private void ReadAll(List<SegmentName> names)
     {
         for (var i = 0; i < names.Count; i++)
@@ -72,7 +111,7 @@ internal sealed class LogOpening
             var file = _directory.Open(names[i]);
             try
             {
-                ReadOne(file, names[i], isLast);
+                ReadOne(file, names[i], isFirst: i == 0, isLast);
             }
             catch
             {
@@ -87,12 +126,12 @@ internal sealed class LogOpening
         }
     }
 
-    private void ReadOne(IFile file, SegmentName name, bool isLast)
+    private void ReadOne(IFile file, SegmentName name, bool isFirst, bool isLast)
     {
         var reader = new SegmentReader(file, name.Sequence);
         var path = _directory.PathOf(name);
         _replay.Read(reader, name, path);
-        if (Segments.Count > 0 && reader.ChecksumBefore != LastChecksum)
+        if (!isFirst && reader.ChecksumBefore != LastChecksum)
             throw WalErrors.Damaged(path, 0, "the segment does not continue the previous segment");
         if (!isLast && !_replay.IsSealed)
             throw WalErrors.Damaged(path, reader.NextOffset, "no valid record follows, but there is a later segment");

@@ -15,6 +15,7 @@ namespace KvStore.Wal;
 internal sealed class Replay(long loadedBytesMax)
 {
     private readonly List<EntryHead> _entries = [];
+    private readonly TermRuns _readTerms = new();
     private LogIndex _first = new(1);
 
     // Below _first if entries were unloaded.
@@ -30,11 +31,14 @@ internal sealed class Replay(long loadedBytesMax)
 
     public HardState HardState { get; private set; }
 
-    public WalSnapshot Snapshot { get; private set; } = WalSnapshot.None;
+    public LogMark Snapshot { get; private set; } = LogMark.None;
 
     public bool IsSealed { get; private set; }
 
     public EntryPlaces Places { get; } = new();
+
+    /// <summary>The terms of the whole log, after <see cref="Finish"/>.</summary>
+    public TermRuns Terms { get; } = new();
 
     private LogIndex Last => new(_first.Value + (ulong)_entries.Count - 1);
 
@@ -58,33 +62,51 @@ internal sealed class Replay(long loadedBytesMax)
     }
 
     /// <summary>The contents of the log, after the last segment. Reads the entries that it returns from the directory.</summary>
-    public WalRecovery Finish(LogDirectory directory, long repairedBytes)
+    public WalRecovery Finish(LogDirectory directory, List<SegmentExtent> segments, long repairedBytes)
     {
         Check.That(Identity is not null, "a log has a head");
-        var start = _unloaded.Index > Snapshot.Index ? new WalSnapshot(_unloaded.Index, _unloaded.Term, default) : Snapshot;
+        var start = _unloaded.Index > Snapshot.Index ? new WalSnapshot(_unloaded.Index, _unloaded.Term) : new WalSnapshot(Snapshot.Index, Snapshot.Term);
         if (_firstOnDisk > Snapshot.Index.Next)
             throw Damaged($"the entries {Snapshot.Index.Next} to {_firstOnDisk.Previous} are missing: the log starts after {Snapshot.Index}");
         DropUpTo(Snapshot.Index);
         var last = LogIndex.Max(Last, Snapshot.Index);
         if (HardState.Commit > last)
             throw Damaged($"the log ends at {last}, but its entries up to {HardState.Commit} were committed");
+        JoinTerms(segments[0].Name.FirstIndex);
         return new WalRecovery
         {
             Identity = Identity,
             HardState = Completed(),
             Start = start,
             Mark = Snapshot.Index,
-            Entries = Load(directory),
+            EarlierTerms = Terms.UpTo(start.Index),
+            Entries = Load(new EntryReader(directory, Identity, segments, Places, Terms)),
             WasEmpty = false,
             RepairedBytes = repairedBytes,
         };
     }
 
-    private List<LogEntry> Load(LogDirectory directory)
+    // The mark has the terms up to its index, and the records the later ones. Segments may be gone that the mark counts on.
+    private void JoinTerms(LogIndex oldestOnDisk)
+    {
+        foreach (var (first, term) in Snapshot.Kept)
+            Terms.Add(first, term);
+        Terms.Add(Snapshot.Index, Snapshot.Term);
+        Terms.ForgetBelow(LogIndex.Min(oldestOnDisk.Previous, Snapshot.Index));
+        if (Last > Snapshot.Index)
+            Terms.Add(Snapshot.Index.Next, _readTerms.At(Snapshot.Index.Next));
+        foreach (var (first, term) in _readTerms.UpTo(Last))
+        {
+            if (first > Snapshot.Index.Next)
+                Terms.Add(first, term);
+        }
+    }
+
+    private List<LogEntry> Load(EntryReader reader)
     {
         var loaded = new List<LogEntry>(_entries.Count);
         while (loaded.Count < _entries.Count)
-            EntryReading.ReadRun(directory, Places, _entries[loaded.Count].Index, Last, loaded);
+            reader.Read(_entries[loaded.Count].Index, Last, long.MaxValue, loaded);
         return loaded;
     }
 
@@ -99,12 +121,11 @@ internal sealed class Replay(long loadedBytesMax)
 
     private void OnHead(ReadOnlySpan<byte> payload, SegmentName name)
     {
-        if ((RecordType)payload[0] != RecordType.Head || payload.Length != RecordBuffer.HeadPayloadBytes)
+        if (IdentityOf(payload) is not { } identity)
             throw Damaged("the first record is not the head of a segment");
         if (payload[1] != RecordBuffer.FormatVersion)
             throw Damaged($"this version of KvStore does not support format version {payload[1]}");
         var first = new LogIndex(Number(payload, 10));
-        var identity = new WalIdentity(new ClusterId(Number(payload, 18)), new MemberId(Number(payload, 26)));
         if (Number(payload, 2) != name.Sequence || first != name.FirstIndex || first == LogIndex.Zero)
             throw Damaged("the head and the name of the segment differ");
         MustBeSensible(first);
@@ -117,6 +138,12 @@ internal sealed class Replay(long loadedBytesMax)
         Identity = identity;
     }
 
+    /// <summary>Null unless the payload is the head of a segment.</summary>
+    public static WalIdentity? IdentityOf(ReadOnlySpan<byte> payload) =>
+        (RecordType)payload[0] == RecordType.Head && payload.Length == RecordBuffer.HeadPayloadBytes
+            ? new WalIdentity(new ClusterId(Number(payload, 18)), new MemberId(Number(payload, 26)))
+            : null;
+
     private void OnRecord(ReadOnlySpan<byte> payload)
     {
         switch ((RecordType)payload[0])
@@ -127,8 +154,8 @@ internal sealed class Replay(long loadedBytesMax)
             case RecordType.Entry when payload.Length >= RecordBuffer.EntryPrefixBytes:
                 OnEntry(payload);
                 break;
-            case RecordType.Mark when payload.Length >= RecordBuffer.MarkPrefixBytes:
-                OnMark(payload);
+            case RecordType.Mark when LogMark.Read(payload) is { } mark:
+                OnMark(mark, emptiesLog: payload[1] != 0);
                 break;
             case RecordType.Seal when payload.Length == 1:
                 IsSealed = true;
@@ -178,7 +205,9 @@ internal sealed class Replay(long loadedBytesMax)
             throw Damaged($"entry {index} has term {term}, but the previous entry has term {_entries[^1].Term}");
         _entries.Add(entry);
         _loadedBytes += MemoryOf(entry);
-        Places.Add(index, _segment, _offset);
+        _readTerms.CutFrom(index);
+        _readTerms.Add(index, term);
+        Places.OnWritten(index, _segment.Sequence, _offset);
     }
 
     public static LogEntry EntryOf(ReadOnlySpan<byte> payload)
@@ -187,7 +216,7 @@ internal sealed class Replay(long loadedBytesMax)
         return new LogEntry(head.Term, head.Index, (LogEntryKind)payload[1], LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
     }
 
-    private static EntryHead HeadOf(ReadOnlySpan<byte> payload) =>
+    public static EntryHead HeadOf(ReadOnlySpan<byte> payload) =>
         new(new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), payload.Length - RecordBuffer.EntryPrefixBytes);
 
     // With the head of its array, and its places in this list and in raft's.
@@ -200,11 +229,8 @@ internal sealed class Replay(long loadedBytesMax)
         _entries.RemoveRange(start, count);
     }
 
-    private void OnMark(ReadOnlySpan<byte> payload)
+    private void OnMark(LogMark snapshot, bool emptiesLog)
     {
-        var emptiesLog = payload[1] != 0;
-        var snapshot = new WalSnapshot(
-            new LogIndex(Number(payload, 2)), new Term(Number(payload, 10)), payload[RecordBuffer.MarkPrefixBytes..].ToArray());
         MustBeSensible(snapshot.Index);
         if (snapshot.Index < Snapshot.Index)
             throw Damaged($"the start of the log moves back from {Snapshot.Index} to {snapshot.Index}");
@@ -214,7 +240,6 @@ internal sealed class Replay(long loadedBytesMax)
         if (emptiesLog)
         {
             Remove(0, _entries.Count);
-            Places.Clear();
             _unloaded = default;
             _first = _firstOnDisk = snapshot.Index.Next;
         }
@@ -244,5 +269,5 @@ internal sealed class Replay(long loadedBytesMax)
 
     private StorageException Damaged(string what) => WalErrors.Damaged(_file, _offset, what);
 
-    private readonly record struct EntryHead(Term Term, LogIndex Index, int DataBytes);
+    public readonly record struct EntryHead(Term Term, LogIndex Index, int DataBytes);
 }

@@ -18,6 +18,11 @@ public sealed record WalRecovery
     /// <summary>The index of the last snapshot mark. Entries between it and <see cref="Start"/> are committed, and only on disk.</summary>
     public LogIndex Mark { get; init; }
 
+    /// <summary>
+    /// The terms of the entries up to <see cref="Start"/> that are only on disk, each with its first index. The first pair is the entry before the log.
+    /// </summary>
+    public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
+
     /// <summary>The entries after <see cref="Start"/>, without a gap.</summary>
     public required IReadOnlyList<LogEntry> Entries { get; init; }
 
@@ -34,11 +39,11 @@ public sealed record WalIdentity(ClusterId Cluster, MemberId Member)
     public override string ToString() => $"member {Member} of cluster {Cluster}";
 }
 
-/// <summary>
-/// The start of the log: the store contains everything up to the index. The membership at that index is opaque here. A zero index
-/// means that the log starts at its first entry.
-/// </summary>
-public sealed record WalSnapshot(LogIndex Index, Term Term, ReadOnlyMemory<byte> Membership)
+/// <summary>The entry after which a start reads the log. A zero index means that it reads from the first entry.</summary>
+public sealed record WalSnapshot(LogIndex Index, Term Term)
 {
-    public static readonly WalSnapshot None = new(LogIndex.Zero, Term.Zero, ReadOnlyMemory<byte>.Empty);
+    public static readonly WalSnapshot None = new(LogIndex.Zero, Term.Zero);
 }
+
+/// <summary>The effect of removing the oldest segment: the log then starts after <paramref name="Index"/>, and its size changes.</summary>
+public readonly record struct WalCut(LogIndex Index, long BytesBefore, long BytesAfter);

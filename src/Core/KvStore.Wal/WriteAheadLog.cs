@@ -4,14 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. It is read at the start, and for
-/// members that are behind.
+/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. The entries after the mark are read at the
+/// start. Earlier ones may be kept for members that are behind; they cost neither memory nor time at the start (ADR 0060).
 /// </summary>
 /// <remarks>
 /// <para>Invariants. WAL-1: the next <see cref="Open"/> finds everything appended before a successful <see cref="Sync"/>, after any
 /// crash. WAL-2: after a failed call, nothing more is written; the process stops and reads the log again at its next start. WAL-3:
 /// a segment is sealed and synced before the next one starts, so only the last segment can have a torn end. WAL-4: every segment
-/// starts with the hard state and the mark, so that older segments can be removed. WAL-5: a log whose synced part is damaged is refused.</para>
+/// starts with the hard state and the mark, so that older segments can be removed. WAL-5: a damaged record that was synced
+/// is refused: by the start, or by the read that meets it.</para>
 /// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how a torn end is handled.</para>
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
@@ -29,14 +30,12 @@ public sealed class WriteAheadLog : IDisposable
     private readonly WalIdentity _identity;
     private readonly List<SegmentExtent> _segments;
     private readonly RecordBuffer _buffer = new();
-    private readonly TermRuns _terms = new();
-
-    // The terms of earlier entries are unknown, if the start left them on disk.
-    private readonly LogIndex _loadedAfter;
-    private EntryPlaces _places = new();
+    private readonly TermRuns _terms;
+    private readonly EntryPlaces _places;
+    private readonly EntryReader _reader;
     private IFile? _file;
     private HardState _hardState;
-    private WalSnapshot _snapshot;
+    private LogMark _mark;
     private long _headEnd;
     private long _syncedEnd;
 
@@ -50,27 +49,29 @@ public sealed class WriteAheadLog : IDisposable
     private bool _closed;
 
     private WriteAheadLog(
-        LogDirectory directory, WalOptions options, ITraceSink trace, IDisposable directoryLock, WalRecovery recovered, List<SegmentExtent> segments)
+        LogDirectory directory, WalOptions options, ITraceSink trace, IDisposable directoryLock, WalRecovery recovered, LogOpening? opening)
     {
         _directory = directory;
         _options = options;
         _trace = trace;
         _lock = directoryLock;
         _identity = recovered.Identity;
-        _segments = segments;
+        _segments = opening?.Segments ?? [];
         _hardState = recovered.HardState;
-        _snapshot = recovered.Start;
-        LastIndex = _loadedAfter = recovered.Start.Index;
-        _terms.StartAfter(recovered.Start.Index, recovered.Start.Term);
-        foreach (var entry in recovered.Entries)
-        {
-            _terms.Add(entry.Index, entry.Term);
-            LastIndex = entry.Index;
-        }
+        _mark = opening?.Mark ?? LogMark.None;
+        _terms = opening?.Terms ?? new TermRuns();
+        _places = opening?.Places ?? new EntryPlaces();
+        _reader = new EntryReader(directory, _identity, _segments, _places, _terms);
+        LastIndex = recovered.Start.Index + (ulong)recovered.Entries.Count;
+        if (opening is null)
+            _terms.StartAfter(LogIndex.Zero, Term.Zero);
     }
 
-    /// <summary>The first index after the snapshot mark. Entries below it may still be on disk, but they are no longer part of the log.</summary>
-    public LogIndex FirstIndex => _snapshot.Index.Next;
+    /// <summary>The first entry that can be read. Entries below it may still be on disk, but they are no longer part of the log.</summary>
+    public LogIndex FirstIndex => _terms.Start.Next;
+
+    /// <summary>The store has the entries up to this one on disk. They are only kept for other members.</summary>
+    public LogIndex Mark => _mark.Index;
 
     public LogIndex LastIndex { get; private set; }
 
@@ -130,7 +131,7 @@ public sealed class WriteAheadLog : IDisposable
         {
             Identity = identity, HardState = default, Start = WalSnapshot.None, Entries = [], WasEmpty = true, RepairedBytes = 0,
         };
-        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, []);
+        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening: null);
         log.BeginSegment(sequence: 1);
         return log;
     }
@@ -138,11 +139,7 @@ public sealed class WriteAheadLog : IDisposable
     private static WriteAheadLog Continue(
         LogDirectory files, WalOptions options, ITraceSink trace, IDisposable directoryLock, LogOpening opening, WalRecovery recovered)
     {
-        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening.Segments)
-        {
-            _snapshot = opening.Mark,
-            _places = opening.Places,
-        };
+        var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening);
         var last = opening.Segments[^1];
         log._buffer.StartAt(last.Name.Sequence, opening.EndOffset, opening.LastChecksum);
         log._syncedEnd = opening.EndOffset;
@@ -175,13 +172,13 @@ public sealed class WriteAheadLog : IDisposable
 
     private void AppendEntry(in LogEntry entry, bool isFirst)
     {
-        Check.That(entry.Index > _snapshot.Index, "an appended entry is after the start of the log");
+        Check.That(entry.Index > Mark, "an appended entry is after the start of the log");
         Check.That(isFirst ? entry.Index <= LastIndex.Next : entry.Index == LastIndex.Next, "entries of a log are contiguous");
         if (entry.Index <= LastIndex)
             _terms.CutFrom(entry.Index);
         Check.That(entry.Term >= _terms.At(entry.Index.Previous), "terms never decrease along the log");
         MakeRoom(RecordBuffer.EntrySize(entry.Data.Length));
-        _places.Add(entry.Index, _segments[^1].Name, _buffer.EndOffset);
+        _places.OnWritten(entry.Index, _buffer.Sequence, _buffer.EndOffset);
         _buffer.AddEntry(entry, _syncedEnd);
         _terms.Add(entry.Index, entry.Term);
         LastIndex = entry.Index;
@@ -200,20 +197,16 @@ public sealed class WriteAheadLog : IDisposable
     /// Moves the start of the log after this index; durable after the next <see cref="Sync"/>. If the log has an entry with this
     /// index and term, the later entries stay. Otherwise the index comes from the leader's snapshot, and the log becomes empty.
     /// </summary>
-    public void MarkSnapshot(LogIndex index, Term term, ReadOnlySpan<byte> membership)
+    public void MarkSnapshot(LogIndex index, Term term)
     {
         MustBeUsable();
-        Check.That(index >= _snapshot.Index && index >= _loadedAfter, "the start of the log never moves back");
-        var snapshot = new WalSnapshot(index, term, membership.ToArray());
+        Check.That(index >= Mark, "the mark never moves back");
         var emptiesLog = index > LastIndex || _terms.At(index) != term;
-        MakeRoom(RecordBuffer.MarkSize(membership.Length));
-        _buffer.AddMark(snapshot, emptiesLog, _syncedEnd);
-        _snapshot = snapshot;
+        AddMark(new LogMark(index, term, []), emptiesLog);
         if (emptiesLog)
         {
             LastIndex = index;
             _terms.StartAfter(index, term);
-            _places.Clear();
         }
         else
         {
@@ -222,14 +215,48 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Reads entries that were synced, from <paramref name="from"/> on: at least one, none after <paramref name="last"/>, and not much more
-    /// than 256 KiB before the last of them.
+    /// Moves the mark to the last entry that the store has on disk, and the start of the log to <paramref name="start"/>, but not beyond the
+    /// mark (N-1). Neither moves back. Durable after the next <see cref="Sync"/>.
     /// </summary>
-    public void ReadSome(LogIndex from, LogIndex last, List<LogEntry> destination)
+    public void MarkFlushed(LogIndex flushed, LogIndex start)
+    {
+        MustBeUsable();
+        Check.That(flushed <= LastIndex, "the store has only entries of the log");
+        flushed = LogIndex.Max(flushed, Mark);
+        start = LogIndex.Min(start, flushed);
+        if (flushed == Mark && start < FirstIndex)
+            return;
+        _terms.ForgetBelow(start);
+        AddMark(new LogMark(flushed, _terms.At(flushed), _terms.UpTo(flushed)), emptiesLog: false);
+    }
+
+    private void AddMark(LogMark mark, bool emptiesLog)
+    {
+        MakeRoom(RecordFrame.SizeOf(mark.PayloadBytes));
+        _buffer.AddMark(mark, emptiesLog, _syncedEnd);
+        _mark = mark;
+    }
+
+    /// <summary>The term of an entry of the log.</summary>
+    public Term TermAt(LogIndex index) => _terms.At(index);
+
+    /// <summary>
+    /// Reads entries that were synced, from <paramref name="from"/> on, but none after <paramref name="last"/>. They cost at most
+    /// <paramref name="bytesMax"/>, unless the first one alone is larger. A call that has searched for long adds none; call it again.
+    /// </summary>
+    public void ReadSome(LogIndex from, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
         MustBeUsable();
         Check.That(from >= FirstIndex && from <= last && last <= LastIndex, "only entries of the log are read");
-        EntryReading.ReadRun(_directory, _places, from, last, destination);
+        _reader.Read(from, last, bytesMax, destination);
+    }
+
+    /// <summary>What the removal of each segment but the last would do, the oldest first. Preallocated space does not count.</summary>
+    public IEnumerable<WalCut> Cuts()
+    {
+        var bytes = BytesOnDisk - _segments[^1].Bytes + _buffer.EndOffset;
+        for (var i = 1; i < _segments.Count; i++)
+            yield return new WalCut(_segments[i].Name.FirstIndex.Previous, bytes, bytes -= _segments[i - 1].Bytes);
     }
 
     /// <summary>Makes everything appended durable with one sync. After an error, the caller must stop the process (D3).</summary>
@@ -249,12 +276,12 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Removes the segments that contain only entries up to an index, which must not be above the mark. Syncs first, because the
+    /// Removes the segments that contain only entries up to an index, which must be before the first entry. Syncs first, because the
     /// mark that replaces these segments must be durable before they are removed.
     /// </summary>
     public void RemovePrefix(LogIndex upTo)
     {
-        Check.That(upTo <= _snapshot.Index, "only entries before the start of the log are removed");
+        Check.That(upTo < FirstIndex, "only entries before the start of the log are removed");
         Sync();
         var count = 0;
         while (count + 1 < _segments.Count && _segments[count + 1].Name.FirstIndex <= upTo.Next)
@@ -267,7 +294,6 @@ public sealed class WriteAheadLog : IDisposable
         _directory.Sync();
         _failed = false;
         _segments.RemoveRange(0, count);
-        _places.ForgetBefore(_segments[0].Name);
         CountBytes();
         _trace.Emit(new TraceEvent(TraceKind.WalPrefixRemoved, upTo.Value, (ulong)count));
     }
@@ -336,7 +362,7 @@ public sealed class WriteAheadLog : IDisposable
         _buffer.StartAt(sequence, 0, _buffer.LastChecksum);
         _buffer.AddHead(name.FirstIndex, _identity, durableBefore: 0);
         _buffer.AddHardState(_hardState, durableBefore: 0);
-        _buffer.AddMark(_snapshot, emptiesLog: false, durableBefore: 0);
+        _buffer.AddMark(_mark, emptiesLog: false, durableBefore: 0);
         var length = Math.Max(_options.SegmentBytes, _buffer.EndOffset);
         _segments.Add(new SegmentExtent(name, length));
         _failed = true;

@@ -113,17 +113,6 @@ public sealed class CatchingUpTests
         small.CurrentRevision.Value.Should().Be(1 + puts.Count);
     }
 
-    [Fact]
-    public void MoreBytesThanTheLimit_AreNotKept()
-    {
-        var cluster = TestCluster.Found(3, seed: 2, static options => options with { CatchUpBytesMax = 100_000 });
-        var (leader, late) = LeaveOneBehind(cluster, puts: 200, valueBytes: 1_000);
-        late.Start();
-        cluster.UntilConverged();
-        late.CurrentRevision.Should().Be(leader.CurrentRevision);
-        late.Traced.Should().Contain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
-    }
-
     /// <summary>A lane that has not ticked yet knows the time all the same: a snapshot that comes so early is not taken for one that stalls.</summary>
     [Fact]
     public void SnapshotBeforeTheFirstTick_IsTakenTheFirstTime()

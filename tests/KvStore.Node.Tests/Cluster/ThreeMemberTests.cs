@@ -40,6 +40,8 @@ public sealed class ThreeMemberTests
         var follower = cluster.Members.First(member => member != leader);
         foreach (var other in cluster.Members.Where(member => member != follower))
             other.Kill();
+        // A message that is still on its way would make the follower believe in its leader again.
+        cluster.Run(TestMember.TickInterval);
         cluster.Until(() => !follower.Status.HasLeader, "no leader");
         var asked = cluster.World.Now;
         var reply = cluster.Await(follower, follower.Put("a", "1"));

@@ -7,7 +7,7 @@ public sealed class RaftLogTests
     [Fact]
     public void Unload_FreesAppliedEntries_AndKeepsTheirTerms()
     {
-        var log = new RaftLog(LogIndex.Zero, Term.Zero, [], chunkEntriesMax: 4);
+        var log = new RaftLog(LogIndex.Zero, Term.Zero, [], [], chunkEntriesMax: 4);
         for (ulong index = 1; index <= 14; index++)
             log.Append(new LogEntry(new Term(index < 7 ? 1UL : 2), new LogIndex(index), LogEntryKind.Command, new byte[68]));
         log.Restore(committed: new LogIndex(13), applied: new LogIndex(11));
@@ -15,13 +15,22 @@ public sealed class RaftLogTests
         log.Unload(upTo: new LogIndex(5), bytesMax: 1000);
         log.LoadedBytes.Should().Be(1000);
         log.Unload(upTo: LogIndex.Zero, bytesMax: 0);
-        (log.LoadedBytes, log.Bytes, log.UncommittedBytes).Should().Be((600, 1400, 100));
+        (log.LoadedBytes, log.FirstLoaded.Value, log.UncommittedBytes).Should().Be((600, 9UL, 100));
 
         Enumerable.Range(1, 8).Select(index => log.TermAt(new LogIndex((ulong)index))!.Value.Value).Should().Equal(1, 1, 1, 1, 1, 1, 2, 2);
-        log.UnloadedFrom(new LogIndex(6)).Should().Be((new LogIndex(8), 400L));
-        log.UnloadedFrom(new LogIndex(9)).Should().BeNull();
         log.Compact(new LogIndex(6));
-        (log.LoadedBytes, log.Bytes).Should().Be((600, 1000));
+        (log.LoadedBytes, log.FirstIndex.Value, log.TermAt(new LogIndex(6))).Should().Be((600, 7UL, new Term(1)));
+    }
+
+    [Fact]
+    public void EntriesOnDisk_AreKnownByTheirTermsAlone()
+    {
+        var last = new LogIndex(1_000_000_000);
+        var log = new RaftLog(last, new Term(5), [(new LogIndex(10), new Term(2)), (new LogIndex(500), new Term(5))], []);
+
+        (log.FirstIndex.Value, log.FirstLoaded).Should().Be((11UL, last.Next));
+        new ulong[] { 9, 10, 499, 500 }.Select(index => log.TermAt(new LogIndex(index))?.Value).Should().Equal(null, 2UL, 2UL, 5UL);
+        log.LastWithTermAtMost(last, new Term(4)).Value.Should().Be(499);
     }
 
     [Fact]
@@ -196,7 +205,7 @@ public sealed class RaftLogTests
             Assert.Null(log.TermAt(log.StartIndex.Previous));
     }
 
-    private static RaftLog NewLog() => new(LogIndex.Zero, Term.Zero, []);
+    private static RaftLog NewLog() => new(LogIndex.Zero, Term.Zero, [], []);
 
     private static LogEntry Entry(ulong term, ulong index) => new(new Term(term), new LogIndex(index), LogEntryKind.Command, ReadOnlyMemory<byte>.Empty);
 }

@@ -11,6 +11,8 @@ internal static class ClientCalls
     public static byte[] Put(RequestId request, int key, ulong value, int ballast, LeaseId lease) =>
         Command(request, CommandKind.Put, PutBody(key, value, ballast, lease));
 
+    public static byte[] Put(RequestId request, int key, byte[] value) => Command(request, CommandKind.Put, PutBody(key, value, default));
+
     /// <summary>A put of exactly so many bytes.</summary>
     public static byte[] LargestPut(RequestId request, int key, ulong value, int commandBytes)
     {
@@ -117,6 +119,11 @@ internal static class ClientCalls
     {
         var bytes = new byte[8 + ballast];
         System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(bytes, value);
+        return PutBody(key, bytes, lease);
+    }
+
+    private static ByteWriter PutBody(int key, byte[] bytes, LeaseId lease)
+    {
         var body = new ByteWriter();
         body.WriteBytesField(1, Key(key));
         body.WriteBytesField(2, bytes);

@@ -12,6 +12,10 @@ internal sealed record NodeFaults
 
     public TimeSpan? HangEvery { get; private init; }
 
+    public TimeSpan? SlowLinkEvery { get; private init; }
+
+    public TimeSpan? LongAbsenceEvery { get; private init; }
+
     /// <summary>Of a hundred ends of a process, those in which a bit of a sealed segment of the log turns.</summary>
     public int BitRotPercent { get; private init; }
 
@@ -31,6 +35,8 @@ internal sealed record NodeFaults
             MembershipEvery = Sometimes(chance, 4),
             DiskFullEvery = Sometimes(chance, 15),
             HangEvery = Sometimes(chance, 10),
+            SlowLinkEvery = Sometimes(chance, 10),
+            LongAbsenceEvery = Sometimes(chance, 20),
             BitRotPercent = chance.Chance(1, 3) ? chance.Below(60) : 0,
             SlowLane = chance.Chance(1, 3) ? lanes[chance.Below(lanes.Length)] : null,
             SlowLaneDelay = TimeSpan.FromMilliseconds(chance.Between(1, 60)),

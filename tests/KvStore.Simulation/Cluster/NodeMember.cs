@@ -14,6 +14,7 @@ internal sealed class NodeMember : IReplies<Reply>
     private bool _isRotten;
     private bool _isDiskFull;
     private long _storeCallsLeft = long.MaxValue;
+    private TimeSpan? _absence;
 
     public NodeMember(NodeRun run, BootstrapPlan plan)
     {
@@ -40,6 +41,10 @@ internal sealed class NodeMember : IReplies<Reply>
     /// <summary>It was removed from the cluster and is switched off for good.</summary>
     public bool IsRetired { get; private set; }
 
+    public int SnapshotsBegun { get; set; }
+
+    public int SnapshotsInstalled { get; set; }
+
     public bool IsUp => Process is { IsAlive: true } && Node is not null;
 
     public void Start()
@@ -63,11 +68,12 @@ internal sealed class NodeMember : IReplies<Reply>
         });
     }
 
-    /// <summary>Ends the process from outside; another one starts later.</summary>
-    public void Kill()
+    /// <summary>Ends the process from outside; another one starts after the absence, or within a few seconds.</summary>
+    public void Kill(TimeSpan? absence = null)
     {
         if (Process is not { IsAlive: true } process)
             return;
+        _absence = absence;
         process.End();
         OnEnded(process, "killed");
     }
@@ -153,7 +159,8 @@ internal sealed class NodeMember : IReplies<Reply>
             MendBits();
         if (!_run.IsHealed && _run.World.Chance.Below(100) < _run.Faults.BitRotPercent)
             RotBit();
-        _run.World.After(_run.World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(5)), Start);
+        _run.World.After(_absence ?? _run.World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(5)), Start);
+        _absence = null;
     }
 
     /// <summary>Leaves only a little free space on the disk for a while.</summary>

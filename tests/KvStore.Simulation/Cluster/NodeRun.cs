@@ -6,7 +6,8 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// One run of whole members: everything but gRPC and RocksDB. First anything may fail; then everything heals, and the cluster has
-/// to elect, answer and converge, with every acknowledged write in it. Last, it has to go on serving while a minority hangs.
+/// to elect, answer and converge, with every acknowledged write in it. Last, a member has to catch up after a long absence,
+/// and the cluster has to go on serving while a minority hangs.
 /// </summary>
 public sealed class NodeRun
 {
@@ -207,6 +208,8 @@ public sealed class NodeRun
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));
         Repeat(Plan.PauseEvery, PauseOne);
         Repeat(Faults.HangEvery, HangOne);
+        Repeat(Faults.SlowLinkEvery, SlowDownALink);
+        Repeat(Faults.LongAbsenceEvery, SendOneAway);
         Repeat(Plan.TransferEvery, () => AnyMember().Node?.TryAsk(new RequestId(World.Chance.NextUInt64() | (1UL << 63)), new NodeRequest.TransferLeadership(AnyMember().Id)));
         World.RunUntil(new Instant(SafetyPhase.Ticks));
     }
@@ -218,6 +221,8 @@ public sealed class NodeRun
         World.Note("everything heals");
         Network.Faults = NetworkFaults.None;
         Network.Heal();
+        foreach (var member in _members.Keys)
+            Network.SpeedUp(member);
         foreach (var member in _active)
         {
             member.Heal();
@@ -231,6 +236,8 @@ public sealed class NodeRun
         Must(() => _operator.IsDone, "a member is not replaced or promoted for ever");
         Must(HasConverged, "the healed cluster does not converge");
         Must(HasSettled, "the healed cluster does not settle");
+        if (World.Failure is null && World.Chance.Chance(1, 2))
+            CatchUp();
         if (World.Failure is null)
             _sick.Run();
         Must(HasConverged, "the cluster does not converge after a hang");
@@ -239,6 +246,13 @@ public sealed class NodeRun
             return;
         foreach (var member in _active)
             Clients.ObserveAll(member);
+    }
+
+    private void CatchUp()
+    {
+        new CatchUpPhase(this).Run();
+        _faultsEnd = World.Now + Options.ElectionTimeout;
+        Must(() => HasSettled() && HasConverged(), "the cluster does not settle after a member has caught up");
     }
 
     internal void Must(Func<bool> condition, string otherwise)
@@ -274,6 +288,23 @@ public sealed class NodeRun
     {
         World.Sometimes("fault: process paused");
         AnyMember().Process?.Pause(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(6)));
+    }
+
+    private void SlowDownALink()
+    {
+        World.Sometimes("fault: slow link");
+        var to = AnyMember().Id;
+        Network.SlowDown(to, bytesPerSecond: 1L << (int)World.Chance.Between(10, 17));
+        World.After(World.Between(TimeSpan.FromSeconds(1), Aftermath), () => Network.SpeedUp(to));
+    }
+
+    /// <summary>Only while all others run, or few runs would have a majority for long.</summary>
+    private void SendOneAway()
+    {
+        if (_active.Count < 3 || !_active.TrueForAll(static member => member.IsUp))
+            return;
+        World.Sometimes("fault: long absence");
+        AnyMember().Kill(absence: World.Between(TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(30)));
     }
 
     private void HangOne()
@@ -312,7 +343,8 @@ public sealed class NodeRun
         CommandBytesMax = chance.Chance(1, 100) ? new NodeOptions { DataDirectory = "any" }.CommandBytesMax : 1 << (int)chance.Between(12, 16),
         DataDirectory = "/data",
         Wal = new Wal.WalOptions { SegmentBytes = 4096L << chance.Below(5), BufferBytesMax = 1 << (int)chance.Between(10, 16) },
-        CatchUpEntries = (ulong)chance.Between(5, 200),
+        CatchUpBytes = 1L << (int)chance.Between(11, 16),
+        CatchUpEntries = chance.Chance(1, 2) ? (ulong)chance.Between(5, 100) : null,
         CompactLogEvery = (ulong)chance.Between(5, 100),
         FlushInterval = TimeSpan.FromMilliseconds(chance.Between(200, 5000)),
         FlushAfterEntries = (ulong)chance.Between(20, 500),

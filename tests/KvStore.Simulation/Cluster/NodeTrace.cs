@@ -18,6 +18,12 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
             case TraceKind.BecameLeader:
                 run.States.OnLeader(member.Id, new Term(traceEvent.A));
                 break;
+            case TraceKind.SnapshotReceiveStarted:
+                member.SnapshotsBegun++;
+                break;
+            case TraceKind.SnapshotInstalled:
+                member.SnapshotsInstalled++;
+                break;
             case TraceKind.LeaseExpired:
                 run.Clients.Leases.OnExpired(new LeaseId((long)traceEvent.A));
                 break;

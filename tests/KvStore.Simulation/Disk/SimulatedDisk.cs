@@ -32,6 +32,8 @@ public sealed class SimulatedDisk : IFileSystem
 
     public long UsedBytes => Sum(_root);
 
+    public DiskSpace SpaceOf(string directory) => new(CapacityBytes, Math.Max(CapacityBytes - UsedBytes, 0));
+
     /// <summary>Makes the nth call from now (1 = the next) go wrong; the calls after it work again.</summary>
     public void FaultOnce(long nth, DiskFault fault)
     {

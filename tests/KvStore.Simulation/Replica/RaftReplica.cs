@@ -268,7 +268,7 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
             var hardState = recovered.HardState.Term >= snapshot.Term
                 ? recovered.HardState
                 : new HardState(snapshot.Term, MemberId.None, LogIndex.Zero);
-            log.MarkSnapshot(snapshot.Index, snapshot.Term, default);
+            log.MarkSnapshot(snapshot.Index, snapshot.Term);
             log.Append(hardState with { Commit = snapshot.Index }, []);
             log.Sync();
             durable.Restart(snapshot.Index, []);

@@ -18,7 +18,7 @@ internal sealed class ReplicaLogLane(RaftReplica replica, WriteAheadLog log, Dur
                     durable.OnAppended(append.Entries);
                     break;
                 case LogWork.Start start:
-                    log.MarkSnapshot(start.Snapshot.Index, start.Snapshot.Term, default);
+                    log.MarkSnapshot(start.Snapshot.Index, start.Snapshot.Term);
                     durable.OnMark(start.Snapshot.Index, start.Snapshot.Term);
                     if (start.RemovePrefix)
                         cut = start;

@@ -14,6 +14,7 @@ public sealed class SimulatedNetwork
     private readonly Dictionary<SimulatedProcess, Link> _links = [];
     private readonly HashSet<(MemberId From, MemberId To)> _cuts = [];
     private readonly Dictionary<(MemberId From, MemberId To, PeerChannel Channel), Instant> _lastArrival = [];
+    private readonly SortedDictionary<MemberId, SlowLink> _slow = [];
 
     public SimulatedNetwork(SimulatedWorld world) => _world = world;
 
@@ -37,6 +38,19 @@ public sealed class SimulatedNetwork
     public void Cut(MemberId from, MemberId to) => _cuts.Add((from, to));
 
     public void Heal() => _cuts.Clear();
+
+    /// <summary>Limits the speed of entries and snapshots to a member. Heartbeats and votes are small, and have a connection of their own.</summary>
+    public void SlowDown(MemberId to, long bytesPerSecond)
+    {
+        SpeedUp(to);
+        _slow[to] = new SlowLink(_world, bytesPerSecond);
+    }
+
+    public void SpeedUp(MemberId to)
+    {
+        if (_slow.Remove(to, out var link))
+            link.End();
+    }
 
     /// <summary>Cuts one member off from some others, one way or both, or heals what is cut.</summary>
     public void CutSome(IEnumerable<MemberId> members, Prng chance)
@@ -156,6 +170,8 @@ public sealed class SimulatedNetwork
         {
             if (!_peers.Contains(to) || frame.Length > network.FrameBytesMax(to))
                 return false;
+            if (channel != PeerChannel.Control && network._slow.TryGetValue(to, out var slow))
+                return slow.TryCarry(frame.Length, () => network.Send(process, to, channel, frame));
             network.Send(process, to, channel, frame);
             return true;
         }

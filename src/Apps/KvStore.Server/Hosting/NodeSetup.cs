@@ -109,7 +109,7 @@ internal static class NodeSetup
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
             CatchUpEntries = options.SnapshotCatchUpEntries,
-            // This matters only with --snapshot-catchup-entries or on a lone member. Otherwise the size of the log decides when old entries are deleted.
+            // This matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other members and the disk decide when old entries are deleted.
             CompactLogEvery = Math.Min(options.SnapshotCount ?? node.CompactLogEvery, node.CompactLogEvery),
             SweepVersionsMax = options.CompactionBatch ?? node.SweepVersionsMax,
             SweepPause = options.CompactionPause ?? node.SweepPause,

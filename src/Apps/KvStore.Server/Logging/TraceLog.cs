@@ -59,6 +59,9 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
             case TraceKind.WalPrefixRemoved:
                 logger.Info("removed old segments of the write-ahead log", ("below-index", a), ("segments", b));
                 break;
+            case TraceKind.WalGivenUp:
+                logger.Warn("removed log entries that were kept for other members; a member that lacks them gets a snapshot", ("first-index", a), ("reason", traceEvent.Detail));
+                break;
             case TraceKind.StoreFlushed:
                 logger.Info("flushed the store", ("consistent-index", a));
                 break;

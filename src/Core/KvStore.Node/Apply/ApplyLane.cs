@@ -391,7 +391,6 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc)));
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
         _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));
-        _trace.Emit(new TraceEvent(TraceKind.SnapshotInstalled, snapshot.Snapshot.Index.Value));
         ReportFacts();
     }
 }

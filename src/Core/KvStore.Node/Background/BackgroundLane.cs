@@ -193,7 +193,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _flushed = index;
         _unflushedBytes = 0;
         _trace.Emit(new TraceEvent(TraceKind.StoreFlushed, index.Value));
-        _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.StoreFlushed(index)));
+        _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.StoreFlushed(index, _store.Store.Sizes.TotalBytes)));
     }
 
     /// <summary>

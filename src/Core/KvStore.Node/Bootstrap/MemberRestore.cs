@@ -18,6 +18,9 @@ namespace KvStore.Node;
 /// </remarks>
 internal sealed record MemberRestore
 {
+    /// <summary>Entries are read from disk in steps of this size, which die young.</summary>
+    private const int ReadBytes = 256 << 10;
+
     public required WalIdentity Identity { get; init; }
 
     public required WriteAheadLog Log { get; init; }
@@ -68,8 +71,12 @@ internal sealed record MemberRestore
             var applier = makeApplier(store);
             var (log, recovered) = openedLog();
             var starting = new StartingApplier(store, applier, platform.Changes);
+            var isBeforeMark = applier.State.Index < log.Mark;
             ApplyUnloaded(log, recovered, starting, options);
-            recovered = OfStore(recovered, applier.State);
+            recovered = OfStore(recovered, applier.State, log);
+            // The store was replaced by an older one. The entries before the mark may now be removed at any time (N-1).
+            if (isBeforeMark)
+                ordered.Flush();
             var wasForced = false;
             if (IsBlank(recovered) && applier.State.Index == LogIndex.Zero && plan.IsFounder)
                 recovered = FoundingLog.Write(log, recovered, plan.Members);
@@ -182,22 +189,18 @@ internal sealed record MemberRestore
     {
         var (applier, entries) = (starting.Applier, new List<LogEntry>());
         var (index, term) = (applier.State.Index, applier.State.Term);
-        if (index > recovered.Mark && index < recovered.Start.Index)
+        if (index >= log.FirstIndex && index < recovered.Start.Index && log.TermAt(index) != term)
         {
-            log.ReadSome(index, index, entries);
-            if (entries[0].Term != term)
-            {
-                throw new StorageException(
-                    StorageFailure.Corrupt,
-                    $"the store ends at entry {index} of term {term}, but in the log that entry has term {entries[0].Term}: they do not belong together; "
-                    + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
-            }
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"the store ends at entry {index} of term {term}, but in the log that entry has term {log.TermAt(index)}: they do not belong together; "
+                + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
         }
 
-        while (applier.State.Index >= recovered.Mark && applier.State.Index < recovered.Start.Index)
+        while (applier.State.Index.Next >= log.FirstIndex && applier.State.Index < recovered.Start.Index)
         {
             entries.Clear();
-            log.ReadSome(applier.State.Index.Next, recovered.Start.Index, entries);
+            log.ReadSome(applier.State.Index.Next, recovered.Start.Index, ReadBytes, entries);
             foreach (var entry in entries)
                 starting.Apply(MembershipCodec.OrNothing(entry));
             if (applier.BatchBytes >= options.ApplyBatchBytesMax || applier.State.Index == recovered.Start.Index)
@@ -206,13 +209,13 @@ internal sealed record MemberRestore
     }
 
     /// <summary>Removes entries that do not follow the last entry of the store.</summary>
-    private static WalRecovery OfStore(WalRecovery recovered, AppliedState store)
+    private static WalRecovery OfStore(WalRecovery recovered, AppliedState store, WriteAheadLog log)
     {
         if (store.Index < recovered.Start.Index)
         {
             throw new StorageException(
                 StorageFailure.Corrupt,
-                $"the store ends at entry {store.Index}, but the log starts after {recovered.Mark}: entries are missing; "
+                $"the store ends at entry {store.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing; "
                 + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
         }
 
@@ -230,6 +233,7 @@ internal sealed record MemberRestore
             {
                 HardState = state,
                 Start = new SnapshotMetadata(recovered.Start.Index, recovered.Start.Term, membership),
+                EarlierTerms = recovered.EarlierTerms,
                 Entries = recovered.Entries,
                 Applied = applied,
                 Membership = membership,
@@ -248,7 +252,7 @@ internal sealed record MemberRestore
         // This member has acknowledged nothing in that term, so it cannot have voted in it.
         if (state.Term < term)
             state = new HardState(term, MemberId.None, applied);
-        log.MarkSnapshot(applied, term, []);
+        log.MarkSnapshot(applied, term);
         log.Append(state = state with { Commit = applied }, []);
         log.Sync();
         return new RaftState

@@ -88,7 +88,7 @@ public static class SnapshotRestore
         var unfinished = options.WalDirectory + Unfinished;
         using (var log = WriteAheadLog.Open(files, unfinished, options.Wal with { Identity = identity }, trace, out _))
         {
-            log.MarkSnapshot(index, FoundingLog.Term, []);
+            log.MarkSnapshot(index, FoundingLog.Term);
             log.Append(new HardState(FoundingLog.Term, MemberId.None, index), []);
             log.Sync();
         }

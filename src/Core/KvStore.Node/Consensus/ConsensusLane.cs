@@ -40,7 +40,6 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly RenewalProbes _probes;
     private readonly CatchUpReports _catchUps;
     private readonly HashSet<MemberId> _unreachable = [];
-    private readonly AppendRoutes _appends;
     private HardState? _unwrittenState;
     private (SnapshotMetadata Snapshot, string Path)? _offered;
     private (Term Term, bool Leads) _leadership;
@@ -67,8 +66,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
-        _retention = new LogRetention(options, raft);
-        _appends = new AppendRoutes(outboxes.Log);
+        _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
         _publisher = new MemberPublisher(options, _self);
     }
 
@@ -164,7 +162,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
                 OnSnapshotInstalled(installed);
                 break;
             case ConsensusEvent.SnapshotSendFinished finished:
-                _retention.Unpin(finished.To);
+                if (!finished.Delivered)
+                    _retention.OnSnapshotFailed(finished.To);
                 _raft.SnapshotSendFinished(finished.To, finished.Index, finished.Delivered);
                 _catchUps.OnSnapshotFinished(finished.To, finished.Index, finished.Outcome);
                 break;
@@ -174,13 +173,16 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case ConsensusEvent.CatchUpReported reported:
                 _catchUps.OnReport(reported.By, reported.Report);
                 break;
-            case ConsensusEvent.AppendSent sent:
-                _appends.OnSent(sent.To);
-                if (sent.IsLost)
-                    _unreachable.Add(sent.To);
+            case ConsensusEvent.AppendsSent sent:
+                _raft.SentFromDisk(sent.First, sent.Sent);
+                if (sent.IsLost && _raft.Role == RaftRole.Leader)
+                    _raft.PeerUnreachable(sent.First.To);
+                break;
+            case ConsensusEvent.LogTrimmed trimmed:
+                _retention.OnTrimmed(trimmed.Start, trimmed.IsLong);
                 break;
             case ConsensusEvent.StoreFlushed flushed:
-                OnStoreFlushed(flushed.Index);
+                _retention.OnFlushed(flushed.Index, flushed.FileBytes);
                 break;
             case ConsensusEvent.RemovalReported report:
                 OnRemovalReported(report.By);
@@ -345,6 +347,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _reads.Expire(now);
         _changes.Tick(_peers.Members, now);
         _peers.Tick(now);
+        _retention.Tick(now);
         ProposeOwnAttributes();
         _status.OnTick(_raft);
         _status.CatchUps = _catchUps.Tick(now, _status.Peers);
@@ -433,12 +436,6 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _admission.Close(EtcdErrors.Stopped);
     }
 
-    private void OnStoreFlushed(LogIndex index)
-    {
-        if (_retention.OnFlushed(index) is { } cut)
-            _to.Log.Post(new LogMessage.CutPrefix(cut.Index, cut.Term));
-    }
-
     private void OnSnapshotArrived(ConsensusEvent.SnapshotArrived arrived)
     {
         if (_offered is null && _raft.OfferSnapshot(arrived.Snapshot, arrived.From, arrived.Term))
@@ -451,7 +448,6 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         // Send this to the Log lane first, because all entries after the snapshot need it.
         _to.Log.Post(new LogMessage.MarkSnapshot(installed.Snapshot.Index, installed.Snapshot.Term));
-        _retention.OnSnapshotInstalled();
         _admission.OnSnapshotInstalled();
         _raft.SnapshotInstalled(installed.Snapshot);
         _offered = null;
@@ -469,7 +465,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (ready.LeaderChanged)
             OnLeaderChanged();
         for (var i = 0; i < ready.AppendsFromDisk.Count; i++)
-            SendFromDisk(ready.AppendsFromDisk[i].Append, ready.AppendsFromDisk[i].Last);
+            _to.Log.Post(new LogMessage.SendAppends(ready.AppendsFromDisk[i]));
         foreach (var message in ready.MessagesNow)
             Send(message);
         ToLog(ready);
@@ -485,24 +481,15 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _reads.FailLeaseRequests();
         foreach (var peer in ready.SnapshotsToSend)
         {
-            _retention.Pin(peer);
+            _retention.OnSnapshotBegun(peer);
             _to.Background.Post(new BackgroundMessage.SendSnapshot(peer, _raft.Term));
         }
-    }
-
-    private void SendFromDisk(in RaftMessage append, LogIndex last)
-    {
-        // A leader that leaves makes appends within a batch. A later message of that batch may have cut their entries from the log.
-        if (append.Index.Next < _raft.FirstIndex)
-            _unreachable.Add(append.To);
-        else
-            _appends.SendFromDisk(append, last);
     }
 
     private void Send(in RaftMessage message)
     {
         // Raft must learn that an append was lost, or it would continue to send the entries after it.
-        if (!_appends.TrySendBehind(message) && !_sender.Send(message) && message.Kind == RaftMessageKind.Append)
+        if (!_sender.Send(message) && message.Kind == RaftMessageKind.Append)
             _unreachable.Add(message.To);
     }
 
@@ -546,6 +533,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         var leadership = (_raft.Term, _raft.Role == RaftRole.Leader);
         if (leadership != _leadership)
             _to.Apply.Post(new ApplyMessage.Leadership(_raft.Term, leadership.Item2));
+        if (leadership != _leadership && leadership.Item2)
+            _retention.OnElected();
         _leadership = leadership;
         ReleaseHeld();
     }

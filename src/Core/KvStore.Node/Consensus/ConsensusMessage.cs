@@ -101,11 +101,14 @@ internal abstract record ConsensusEvent
     /// <summary>A peer reports how far this member has caught up.</summary>
     public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 
-    /// <summary>The Log lane has passed an append to the network, which may have refused it.</summary>
-    public sealed record AppendSent(MemberId To, bool IsLost) : ConsensusEvent;
+    /// <summary>The Log lane has passed appends from disk to the network, which may have refused the last one.</summary>
+    public sealed record AppendsSent(RaftMessage First, (LogIndex Last, long Bytes)[] Sent, bool IsLost) : ConsensusEvent;
 
-    /// <summary>The store contains everything up to the index, and it is on disk.</summary>
-    public sealed record StoreFlushed(LogIndex Index) : ConsensusEvent;
+    /// <summary>The log on disk starts after an index. IsLong: it has more than the usual amount, for members that are behind.</summary>
+    public sealed record LogTrimmed(LogIndex Start, bool IsLong) : ConsensusEvent;
+
+    /// <summary>The store contains everything up to the index, and it is on disk in files of this size.</summary>
+    public sealed record StoreFlushed(LogIndex Index, long FileBytes) : ConsensusEvent;
 
     /// <summary>A peer reports that this member was removed.</summary>
     public sealed record RemovalReported(MemberId By) : ConsensusEvent;

@@ -4,56 +4,151 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides how much of the log is kept: for followers that were disconnected for a short time, and until the store has the
-/// entries durably (N-1). Applied entries stay in memory only while they are being sent. Owned by the Consensus lane.
+/// Decides for whom the log is kept (ADR 0060). The leader knows where each member goes on, and tells the followers the earliest such entry.
+/// <see cref="LogTrimmer"/> weighs that against the disk. Applied entries stay in memory only while they are being sent. Owned by the Consensus lane.
 /// </summary>
-internal sealed class LogRetention(NodeOptions options, RaftCore raft)
+internal sealed class LogRetention
 {
-    private readonly NodeOptions _options = options;
-    private readonly RaftCore _raft = raft;
-    private readonly Dictionary<MemberId, LogIndex> _pins = [];
+    /// <summary>How soon a long log gives way to other users of the disk, and goes when no member needs it.</summary>
+    private static readonly TimeSpan _trimInterval = TimeSpan.FromSeconds(1);
 
-    // The positions up to which the log was removed from raft but not from disk. It is a list, because a busy member removes
-    // entries again before it learns of a flush. With only the latest position, it would wait for ever for a flush that covers it.
-    // Each flush clears the covered positions, so there are at most as many as entries between two flushes
-    // (NodeOptions.FlushAfterEntries), and usually about a hundred.
-    private readonly Queue<(LogIndex Index, Term Term)> _cuts = new();
+    private readonly NodeOptions _options;
+    private readonly RaftCore _raft;
+    private readonly MemberId _self;
+    private readonly PublishedStore _store;
+    private readonly Outbox<LogMessage> _log;
+    private readonly List<PeerStatus> _peers = [];
 
-    /// <summary>A snapshot is being sent. Keep the entries after it, because the receiver will need them; otherwise the snapshot would be useless.</summary>
-    public void Pin(MemberId peer) => _pins[peer] = _raft.AppliedIndex;
+    // Members that have not caught up since their snapshot or since this leader's election, with the entry at which they go on.
+    // Raft's progress does not show that entry before they have answered.
+    private readonly Dictionary<MemberId, LogIndex> _catchingUp = [];
 
-    public void Unpin(MemberId peer) => _pins.Remove(peer);
+    // On a leader: the first entries that members lack, if they answer and if they are away.
+    private LogIndex? _forPresent;
+    private LogIndex? _forAbsent;
+    private LogIndex _flushed;
+    private long _storeFileBytes;
+    private Instant _now;
+    private Instant? _trimDue = default(Instant);
 
-    /// <summary>The log now starts after a snapshot, so earlier positions no longer matter.</summary>
-    public void OnSnapshotInstalled() => _cuts.Clear();
+    public LogRetention(NodeOptions options, RaftCore raft, MemberId self, PublishedStore store, Outbox<LogMessage> log)
+    {
+        (_options, _raft, _self, _store, _log) = (options, raft, self, store, log);
+        _storeFileBytes = store.Current.Store.Sizes.TotalBytes;
+        // Until a leader says otherwise, the log may have been kept for somebody.
+        if (options.CatchUpEntries is not { } entries || IsWorthCutting(FirstOfLast(entries)))
+            raft.NeededFrom = raft.FirstIndex;
+    }
 
-    /// <summary>Frees the memory of entries, and removes old ones if enough new ones were applied since the last time.</summary>
+    private LogIndex? NeededFrom => _raft.NeededFrom == LogIndex.Zero ? null : _raft.NeededFrom;
+
+    /// <summary>A new leader does not know which member its predecessor kept the log for, so it assumes that for each.</summary>
+    public void OnElected()
+    {
+        _catchingUp.Clear();
+        if (NeededFrom is not null || _options.CatchUpEntries is null)
+        {
+            foreach (var peer in Peers())
+                _catchingUp[peer.Member] = LogIndex.Max(_raft.NeededFrom, _raft.FirstIndex);
+        }
+
+        Survey();
+    }
+
+    /// <summary>The snapshot will have at least what is applied now.</summary>
+    public void OnSnapshotBegun(MemberId peer)
+    {
+        _catchingUp[peer] = _raft.AppliedIndex.Next;
+        Survey();
+    }
+
+    public void OnSnapshotFailed(MemberId peer) => _catchingUp.Remove(peer);
+
+    public void Tick(Instant now)
+    {
+        _now = now;
+        Survey();
+        if (now >= _trimDue)
+            Trim();
+    }
+
+    /// <summary>Frees the memory of entries. If only a number of them is to be kept, removes the others from time to time.</summary>
     public void OnApplied()
     {
         _raft.UnloadLog(_options.LoadedLogBytesMax);
-        var applied = _raft.AppliedIndex;
-        var first = _raft.FirstIndex;
-        if (applied < first)
+        if ((_options.CatchUpEntries ?? LoneEntriesMax()) is not { } entries)
             return;
-        var entries = applied - first + 1;
-        var entriesMax = _options.CatchUpEntries ?? LoneEntriesMax();
-        var isLong = entriesMax is { } most && entries > most && entries - most > _options.CompactLogEvery;
-        var isLarge = _raft.LogBytes > _options.CatchUpBytesMax;
-        if (!isLong && !isLarge)
-            return;
-        var keep = Math.Min(entriesMax ?? entries, entries);
-        if (isLarge)
-            keep = Math.Min(keep, (ulong)((UInt128)entries * (ulong)(_options.CatchUpBytesMax / 2) / (ulong)_raft.LogBytes));
-        Cut(new LogIndex(applied.Value - keep));
+        var first = Earliest(FirstOfLast(entries), NeededFrom)!.Value;
+        if (IsWorthCutting(first))
+            _raft.CompactLog(first.Previous);
     }
 
-    /// <summary>The store is durable up to an index. Returns the new start of the log on disk, or null if it has not changed.</summary>
-    public (LogIndex Index, Term Term)? OnFlushed(LogIndex flushed)
+    public void OnFlushed(LogIndex index, long storeFileBytes)
     {
-        (LogIndex Index, Term Term)? last = null;
-        while (_cuts.TryPeek(out var cut) && cut.Index <= flushed)
-            last = _cuts.Dequeue();
-        return last;
+        (_flushed, _storeFileBytes) = (index, storeFileBytes);
+        Trim();
+    }
+
+    /// <summary>The log on disk now starts after <paramref name="start"/>.</summary>
+    public void OnTrimmed(LogIndex start, bool isLong)
+    {
+        _raft.CompactLog(start);
+        if (isLong)
+            _trimDue = _now + _trimInterval;
+    }
+
+    private void Survey()
+    {
+        (_forPresent, _forAbsent) = (null, null);
+        if (_raft.Role != RaftRole.Leader)
+            return;
+        foreach (var peer in Peers())
+        {
+            // A member that lacks more than the log has needs a snapshot anyway.
+            if (GoesOnAt(peer) is not { } first || first < _raft.FirstIndex)
+                continue;
+            if (peer.RecentlyActive)
+                _forPresent = Earliest(_forPresent, first);
+            else
+                _forAbsent = Earliest(_forAbsent, first);
+        }
+
+        _raft.NeededFrom = Earliest(_forPresent, _forAbsent) ?? LogIndex.Zero;
+    }
+
+    /// <summary>Null if <see cref="NodeOptions.CatchUpEntries"/> decides for this member.</summary>
+    private LogIndex? GoesOnAt(in PeerStatus peer)
+    {
+        var (first, follows) = (peer.Match.Next, peer.State == ReplicationState.Replicate);
+        if (follows && (_options.CatchUpEntries is not { } entries || first >= FirstOfLast(entries)))
+            _catchingUp.Remove(peer.Member);
+        if (_catchingUp.TryGetValue(peer.Member, out var assumed))
+            return follows ? first : LogIndex.Max(first, assumed);
+        return _options.CatchUpEntries is null ? first : null;
+    }
+
+    private void Trim()
+    {
+        _trimDue = null;
+        var (needed, wanted) = _raft.Role == RaftRole.Leader ? (_forPresent, _forAbsent) : (NeededFrom, null);
+        _log.Post(new LogMessage.Trim
+        {
+            // The news of a flush may overtake that of its entries.
+            Flushed = LogIndex.Min(_flushed, _raft.AppliedIndex),
+            Start = _raft.FirstIndex.Previous,
+            NeededFrom = _options.CatchUpEntries is { } entries ? Earliest(needed, FirstOfLast(entries)) : needed,
+            WantedFrom = wanted,
+            StoreFileBytes = _storeFileBytes,
+            SnapshotBytes = Math.Max(_storeFileBytes, _store.Applied.DatabaseBytes),
+        });
+    }
+
+    private List<PeerStatus> Peers()
+    {
+        _peers.Clear();
+        _raft.CopyPeersTo(_peers);
+        _peers.RemoveAll(peer => peer.Member == _self);
+        return _peers;
     }
 
     /// <summary>Null if there are other members. A new member needs the whole log, or a snapshot; so a log without its start helps nobody.</summary>
@@ -64,18 +159,9 @@ internal sealed class LogRetention(NodeOptions options, RaftCore raft)
         return _raft.FirstIndex == LogIndex.Zero.Next ? _options.LoneCatchUpEntries : 0;
     }
 
-    private void Cut(LogIndex upTo)
-    {
-        // Above twice the limit, entries are removed even during a snapshot. Its receiver then needs another one.
-        if (_raft.LogBytes < 2 * _options.CatchUpBytesMax)
-        {
-            foreach (var pin in _pins.Values)
-                upTo = LogIndex.Min(upTo, pin);
-        }
+    private bool IsWorthCutting(LogIndex first) => first > _raft.FirstIndex && first - _raft.FirstIndex > _options.CompactLogEvery;
 
-        if (upTo < _raft.FirstIndex || _raft.TermAt(upTo) is not { } term)
-            return;
-        _raft.CompactLog(upTo);
-        _cuts.Enqueue((upTo, term));
-    }
+    private LogIndex FirstOfLast(ulong entries) => new LogIndex(_raft.AppliedIndex.Value - Math.Min(entries, _raft.AppliedIndex.Value)).Next;
+
+    private static LogIndex? Earliest(LogIndex? one, LogIndex? other) => one is null || other < one ? other : one;
 }

@@ -13,7 +13,8 @@ namespace KvStore.Node;
 /// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The state of the
 /// log on disk is then unknown.
 /// </remarks>
-internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter, FirstPromise first)
+internal sealed class LogLane(
+    WriteAheadLog log, LogTrimmer trimmer, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter, FirstPromise first)
     : ILaneHandler<LogMessage>
 {
     private readonly WriteAheadLog _log = log;
@@ -21,6 +22,7 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
     private readonly Outbox<ConsensusMessage> _consensus = consensus;
     private readonly List<RaftMessage> _afterSync = [];
     private PersistMark _mark;
+    private bool _isTrimmed;
     private volatile bool _rests = true;
 
     /// <summary>True if no message waits for another lane, so ticks can skip this lane. Any thread.</summary>
@@ -30,7 +32,6 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
 
     public void Handle(ReadOnlySpan<LogMessage> batch)
     {
-        var cut = default(LogMessage.CutPrefix);
         foreach (var message in batch)
         {
             switch (message)
@@ -42,15 +43,14 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
                     _afterSync.AddRange(append.AfterSync);
                     _mark = append.Mark;
                     break;
-                case LogMessage.SendAppend send:
-                    SendAppend(send.Message, send.Last);
+                case LogMessage.SendAppends send:
+                    SendAppends(send.Request);
                     break;
                 case LogMessage.MarkSnapshot mark:
-                    _log.MarkSnapshot(mark.Index, mark.Term, ReadOnlySpan<byte>.Empty);
+                    _log.MarkSnapshot(mark.Index, mark.Term);
                     break;
-                case LogMessage.CutPrefix prefix:
-                    _log.MarkSnapshot(prefix.Index, prefix.Term, ReadOnlySpan<byte>.Empty);
-                    cut = prefix;
+                case LogMessage.Trim trim:
+                    OnTrimmed(isLong: trimmer.Trim(trim));
                     break;
                 case LogMessage.Tick:
                     break;
@@ -61,36 +61,62 @@ internal sealed class LogLane(WriteAheadLog log, PeerSender sender, Outbox<Conse
         }
 
         _log.Sync();
-        // Remove the prefix only after the sync: the mark that replaces it must be durable (N-1).
-        if (cut is not null)
-            _log.RemovePrefix(cut.Index);
         Release();
+        // Remove the prefix only after the sync: the mark that replaces it must be durable (N-1).
+        if (_isTrimmed)
+            _log.RemovePrefix(_log.FirstIndex.Previous);
+        _isTrimmed = false;
         _consensus.Flush();
         _rests = _consensus.Waiting == 0;
         meter.EndBatch();
     }
 
-    private void SendAppend(RaftMessage append, LogIndex last)
+    private void OnTrimmed(bool isLong)
     {
-        if (append.Entries.IsEmpty && append.Index < last)
-        {
-            var read = new List<LogEntry>();
-            while (append.Index + (ulong)read.Count < last)
-                _log.ReadSome(append.Index.Next + (ulong)read.Count, last, read);
-            var entries = read.ToArray();
-            Count(entries);
-            append = append with { Entries = entries };
-        }
-
-        _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.AppendSent(append.To, IsLost: !_sender.Send(append))));
+        _isTrimmed = true;
+        _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.LogTrimmed(_log.FirstIndex.Previous, isLong)));
     }
 
-    private void Count(LogEntry[] entries)
+    private void SendAppends(in DiskAppends request)
+    {
+        var (append, sent, bytes, isLost) = (request.First, new List<(LogIndex Last, long Bytes)>(), 0L, false);
+        while (!isLost && sent.Count < request.AppendsMax && bytes < request.BytesMax && Read(append.Index.Next, request) is [.., var last] entries)
+        {
+            isLost = !_sender.Send(append with { Entries = entries });
+            sent.Add((last.Index, Count(entries)));
+            bytes += sent[^1].Bytes;
+            append = append with { Index = last.Index, LogTerm = last.Term };
+        }
+
+        _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.AppendsSent(request.First, [.. sent], isLost)));
+    }
+
+    /// <summary>Empty if the entries are not found yet, or were removed after raft asked for them. Raft then decides again.</summary>
+    private LogEntry[] Read(LogIndex from, in DiskAppends request)
+    {
+        if (from < _log.FirstIndex || from > request.Last)
+            return [];
+        var read = new List<LogEntry>();
+        try
+        {
+            _log.ReadSome(from, request.Last, request.AppendBytesMax, read);
+            return [.. read];
+        }
+        catch (StorageException damage) when (damage.Failure is StorageFailure.Corrupt or StorageFailure.NotFound && from + (ulong)read.Count <= _log.Mark)
+        {
+            trimmer.OnDamage(damage);
+            OnTrimmed(isLong: false);
+            return [];
+        }
+    }
+
+    private long Count(LogEntry[] entries)
     {
         long bytes = 0;
         foreach (ref readonly var entry in entries.AsSpan())
             bytes += entry.CostBytes;
         meter.CountBytes(bytes);
+        return bytes;
     }
 
     private void Release()

@@ -9,14 +9,31 @@ internal abstract record LogMessage
     /// <summary>One Ready: write and sync it, then send the messages that depend on the sync and report the mark.</summary>
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark) : LogMessage;
 
-    /// <summary>Add the entries up to Last to an append, if it does not have them, and send it. Answer with AppendSent.</summary>
-    public sealed record SendAppend(RaftMessage Message, LogIndex Last) : LogMessage;
+    /// <summary>Read entries for a member that is behind, and send them. Answer with AppendsSent.</summary>
+    public sealed record SendAppends(DiskAppends Request) : LogMessage;
 
     /// <summary>A snapshot has replaced the log up to an index.</summary>
     public sealed record MarkSnapshot(LogIndex Index, Term Term) : LogMessage;
 
-    /// <summary>The store durably contains everything up to the index, so the log may start after it (N-1).</summary>
-    public sealed record CutPrefix(LogIndex Index, Term Term) : LogMessage;
+    /// <summary>Remove the entries that no member needs, or for which there is no room. Answer with LogTrimmed.</summary>
+    public sealed record Trim : LogMessage
+    {
+        /// <summary>The store durably contains everything up to this entry. Later ones always stay (N-1).</summary>
+        public required LogIndex Flushed { get; init; }
+
+        /// <summary>Raft has no more use for the entries up to this one.</summary>
+        public required LogIndex Start { get; init; }
+
+        /// <summary>Entries from this one on stay if the disk has room.</summary>
+        public required LogIndex? NeededFrom { get; init; }
+
+        /// <summary>Entries from this one on stay if the disk has room, and they are not more than <see cref="SnapshotBytes"/>.</summary>
+        public required LogIndex? WantedFrom { get; init; }
+
+        public required long StoreFileBytes { get; init; }
+
+        public required long SnapshotBytes { get; init; }
+    }
 
     /// <summary>A tick: messages that another lane refused are sent again.</summary>
     public sealed record Tick : LogMessage

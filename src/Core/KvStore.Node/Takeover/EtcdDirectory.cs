@@ -170,7 +170,7 @@ public sealed class EtcdDirectory
     private void WriteLog(NodeOptions own)
     {
         using var log = WriteAheadLog.Open(_files, own.WalDirectory, own.Wal with { Identity = Identity }, NoTrace.Instance, out _);
-        log.MarkSnapshot(_database.Index, _database.Term, []);
+        log.MarkSnapshot(_database.Index, _database.Term);
         log.Append(HardState, Tail);
         log.Sync();
     }

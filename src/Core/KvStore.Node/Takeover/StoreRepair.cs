@@ -28,11 +28,11 @@ public sealed class StoreRepair(MemberId source)
     public string? Finish(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
     {
         Check.That(Stage == RepairStage.Received, "only a complete store replaces the member's");
-        using var log = WriteAheadLog.Open(files, options.WalDirectory, options.Wal, NoTrace.Instance, out var recovered);
+        using var log = WriteAheadLog.Open(files, options.WalDirectory, options.Wal, NoTrace.Instance, out _);
         (LogIndex Index, Term Term) last;
         using (var store = stores.Open(_path))
             last = MetaRecords.ReadConsistent(store);
-        if (last.Index < recovered.Start.Index)
+        if (last.Index.Next < log.FirstIndex)
             return null;
         var catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
         var old = catalog.Current;

@@ -4,7 +4,6 @@ namespace KvStore.Raft;
 
 /// <summary>
 /// A run of consecutive entries. Each slot is written once, because growing and truncating create a new array. So memory that was handed out never changes.
-/// A full chunk of applied entries can be unloaded: it then knows only their terms and kinds, and their data is on disk.
 /// </summary>
 internal sealed class LogChunk
 {
@@ -13,7 +12,6 @@ internal sealed class LogChunk
     public const int EntriesMax = 1024;
     private const long BytesMax = 1 << 20;
 
-    // Unloaded: without data, and only the first entry if all have its term and kind.
     private LogEntry[] _entries;
 
     public LogChunk(LogIndex first)
@@ -40,25 +38,7 @@ internal sealed class LogChunk
 
     public bool IsFull => Count >= EntriesMax || Bytes >= BytesMax;
 
-    /// <summary>A chunk from disk is sent as one append, so only a single entry may be larger than <see cref="BytesMax"/>.</summary>
-    public bool HasRoomFor(in LogEntry entry) => Bytes + entry.CostBytes <= BytesMax;
-
-    public bool IsLoaded { get; private set; } = true;
-
-    /// <summary>After <see cref="Unload"/>, only the term and the kind of the entry are valid.</summary>
-    public ref readonly LogEntry this[LogIndex index] => ref _entries[_entries.Length == 1 ? 0 : (int)(index.Value - First.Value)];
-
-    public void Unload()
-    {
-        var entries = _entries.AsSpan(0, Count);
-        var areAlike = true;
-        foreach (ref readonly var entry in entries)
-            areAlike &= entry.Term == entries[0].Term && entry.Kind == entries[0].Kind;
-        var bare = new LogEntry[areAlike ? 1 : Count];
-        for (var i = 0; i < bare.Length; i++)
-            bare[i] = entries[i] with { Data = default };
-        (_entries, IsLoaded) = (bare, false);
-    }
+    public ref readonly LogEntry this[LogIndex index] => ref _entries[(int)(index.Value - First.Value)];
 
     public void Add(in LogEntry entry)
     {

@@ -5,31 +5,38 @@ namespace KvStore.Raft;
 /// <summary>The entries after the start of the log, and how far they are committed, handed out and applied.</summary>
 /// <remarks>
 /// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (RAFT-3, RAFT-6 in INVARIANTS.md).
-/// Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>.
+/// Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>. Applied entries leave the memory; only
+/// their terms stay, so a long log on disk costs none.
 /// </remarks>
 internal sealed class RaftLog
 {
     private readonly List<LogChunk> _chunks = [];
+    private readonly TermRuns _terms = new();
     private readonly int _chunkEntriesMax;
 
-    // The first chunks are unloaded, the others have their data.
-    private int _unloadedChunks;
-    private long _unloadedBytes;
-
-    public RaftLog(LogIndex startIndex, Term startTerm, IReadOnlyList<LogEntry> entries, int chunkEntriesMax = LogChunk.EntriesMax)
+    /// <summary>Begins with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory, and earlier ones on disk.</summary>
+    public RaftLog(
+        LogIndex startIndex, Term startTerm, IReadOnlyList<(LogIndex First, Term Term)> earlierTerms, IReadOnlyList<LogEntry> entries,
+        int chunkEntriesMax = LogChunk.EntriesMax)
     {
         _chunkEntriesMax = chunkEntriesMax;
         Reset(startIndex, startTerm);
+        if (earlierTerms.Count > 0)
+            _terms.StartAfter(earlierTerms[0].First, earlierTerms[0].Term);
+        foreach (var (first, term) in earlierTerms)
+            _terms.Add(first, term);
+        Check.That(_terms.At(startIndex) == startTerm, "the entries on disk lead up to those in memory");
         foreach (var entry in entries)
             Append(entry);
         Tail = new UnstableTail(LastIndex);
     }
 
-    public LogIndex StartIndex { get; private set; }
-
-    public Term StartTerm { get; private set; }
+    public LogIndex StartIndex => _terms.Start;
 
     public LogIndex FirstIndex => StartIndex.Next;
+
+    /// <summary>The first entry in memory. Earlier ones are applied.</summary>
+    public LogIndex FirstLoaded => _chunks.Count == 0 ? LastIndex.Next : LogIndex.Max(_chunks[0].First, FirstIndex);
 
     public LogIndex LastIndex { get; private set; }
 
@@ -51,10 +58,8 @@ internal sealed class RaftLog
     /// <summary>The cost of the entries that are not committed yet.</summary>
     public long UncommittedBytes { get; private set; }
 
-    public long Bytes { get; private set; }
-
-    /// <summary>The cost of the entries whose data is in memory.</summary>
-    public long LoadedBytes => Bytes - _unloadedBytes;
+    /// <summary>The cost of the entries in memory.</summary>
+    public long LoadedBytes { get; private set; }
 
     public UnstableTail Tail { get; }
 
@@ -64,7 +69,7 @@ internal sealed class RaftLog
     /// <summary>The last entry after the first index, up to the second, that changes the membership. Null if there is none.</summary>
     public LogIndex? LastMembershipWithin(LogIndex after, LogIndex last)
     {
-        var first = LogIndex.Max(after.Next, FirstIndex);
+        var first = LogIndex.Max(after.Next, FirstLoaded);
         for (var index = last; index >= first; index = index.Previous)
         {
             if (this[index].Kind == LogEntryKind.Membership)
@@ -80,7 +85,7 @@ internal sealed class RaftLog
     public LogIndex CommittedByMembership()
     {
         LogIndex last = default, beforeLast = default;
-        for (var index = FirstIndex; index <= LastIndex; index = index.Next)
+        for (var index = FirstLoaded; index <= LastIndex; index = index.Next)
         {
             if (this[index].Kind == LogEntryKind.Membership)
                 (last, beforeLast) = (index, last);
@@ -89,14 +94,7 @@ internal sealed class RaftLog
         return beforeLast;
     }
 
-    public Term? TermAt(LogIndex index)
-    {
-        if (index == LastIndex)
-            return LastTerm;
-        if (index == StartIndex)
-            return StartTerm;
-        return index < StartIndex || index > LastIndex ? null : ChunkOf(index)[index].Term;
-    }
+    public Term? TermAt(LogIndex index) => index < StartIndex || index > LastIndex ? null : _terms.At(index);
 
     public bool Matches(LogIndex index, Term term) => TermAt(index) == term;
 
@@ -106,12 +104,13 @@ internal sealed class RaftLog
     {
         Check.That(entry.Index == LastIndex.Next, "the log has no gap");
         Check.That(entry.Term >= LastTerm, "terms never decrease along the log");
-        if (_chunks.Count == 0 || IsFull(_chunks[^1]) || !_chunks[^1].HasRoomFor(entry))
+        if (_chunks.Count == 0 || IsFull(_chunks[^1]))
             _chunks.Add(new LogChunk(entry.Index));
         _chunks[^1].Add(entry);
         LastIndex = entry.Index;
         LastTerm = entry.Term;
-        Bytes += entry.CostBytes;
+        _terms.Add(entry.Index, entry.Term);
+        LoadedBytes += entry.CostBytes;
         UncommittedBytes += entry.CostBytes;
     }
 
@@ -124,15 +123,16 @@ internal sealed class RaftLog
         {
             var chunk = _chunks[^1];
             _chunks.RemoveAt(_chunks.Count - 1);
-            Bytes -= chunk.Bytes;
+            LoadedBytes -= chunk.Bytes;
             if (chunk.First > last)
                 continue;
             var kept = chunk.CopyUpTo(last);
             _chunks.Add(kept);
-            Bytes += kept.Bytes;
+            LoadedBytes += kept.Bytes;
         }
 
-        LastTerm = last == StartIndex ? StartTerm : ChunkOf(last)[last].Term;
+        _terms.CutFrom(last.Next);
+        LastTerm = _terms.At(last);
         LastIndex = last;
         Tail.TruncatedAfter(last);
     }
@@ -165,7 +165,6 @@ internal sealed class RaftLog
     public ReadOnlyMemory<LogEntry> Slice(LogIndex from, long bytesMax)
     {
         var chunk = ChunkOf(from);
-        Check.That(chunk.IsLoaded, "only entries that have their data are handed out");
         var count = 1;
         var bytes = chunk[from].CostBytes;
         for (var index = from.Next; index <= chunk.Last; index = index.Next, count++)
@@ -178,20 +177,11 @@ internal sealed class RaftLog
         return chunk.Slice(from, count);
     }
 
-    /// <summary>The last index and the cost of the chunk of an entry that is only on disk. Null if the entry is in memory.</summary>
-    public (LogIndex Last, long Bytes)? UnloadedFrom(LogIndex from) =>
-        from <= Applied && ChunkOf(from) is { IsLoaded: false } chunk ? (chunk.Last, chunk.Bytes) : null;
-
-    /// <summary>Frees the data of applied entries, the oldest first: all up to an index, and more while the rest is above a size.</summary>
+    /// <summary>Frees applied entries, the oldest first: all up to an index, and more while the rest is above a size.</summary>
     public void Unload(LogIndex upTo, long bytesMax)
     {
-        while (_unloadedChunks < _chunks.Count && _chunks[_unloadedChunks] is var chunk && chunk.Last <= Applied
-            && (chunk != _chunks[^1] || IsFull(chunk)) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
-        {
-            chunk.Unload();
-            _unloadedChunks++;
-            _unloadedBytes += chunk.Bytes;
-        }
+        while (_chunks is [var chunk, ..] && chunk.Last <= Applied && IsFull(chunk) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
+            DropFirstChunk();
     }
 
     public bool CommitTo(LogIndex index)
@@ -241,17 +231,9 @@ internal sealed class RaftLog
         if (upTo <= StartIndex)
             return;
         Check.That(upTo <= Applied, "only applied entries are removed from the log");
-        StartTerm = TermAt(upTo)!.Value;
-        StartIndex = upTo;
-        var whole = 0;
-        for (; whole < _chunks.Count && _chunks[whole].Last <= upTo; whole++)
-        {
-            Bytes -= _chunks[whole].Bytes;
-            _unloadedBytes -= whole < _unloadedChunks ? _chunks[whole].Bytes : 0;
-        }
-
-        _unloadedChunks = Math.Max(_unloadedChunks - whole, 0);
-        _chunks.RemoveRange(0, whole);
+        _terms.ForgetBelow(upTo);
+        while (_chunks is [var chunk, ..] && chunk.Last <= upTo)
+            DropFirstChunk();
     }
 
     /// <summary>Empties the log and starts it after a snapshot that is already installed.</summary>
@@ -274,11 +256,17 @@ internal sealed class RaftLog
     private void Reset(LogIndex index, Term term)
     {
         _chunks.Clear();
-        _unloadedChunks = 0;
-        Bytes = _unloadedBytes = UncommittedBytes = 0;
-        StartIndex = LastIndex = Committed = Applying = Applied = index;
-        StartTerm = LastTerm = term;
+        _terms.StartAfter(index, term);
+        LoadedBytes = UncommittedBytes = 0;
+        LastIndex = Committed = Applying = Applied = index;
+        LastTerm = term;
         ApplyingBytes = BacklogBytes = 0;
+    }
+
+    private void DropFirstChunk()
+    {
+        LoadedBytes -= _chunks[0].Bytes;
+        _chunks.RemoveAt(0);
     }
 
     private bool IsFull(LogChunk chunk) => chunk.IsFull || chunk.Count == _chunkEntriesMax;
@@ -293,7 +281,7 @@ internal sealed class RaftLog
 
     private LogChunk ChunkOf(LogIndex index)
     {
-        Check.That(index > StartIndex && index <= LastIndex, "only existing entries of the log are read");
+        Check.That(index >= FirstLoaded && index <= LastIndex, "only entries in memory are read");
         if (index >= _chunks[^1].First)
             return _chunks[^1];
         var low = 0;

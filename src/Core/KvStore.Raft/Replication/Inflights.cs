@@ -31,7 +31,7 @@ internal sealed class Inflights(int messagesMax, long bytesMax)
             FreeFirst();
     }
 
-    public void FreeFirst()
+    private void FreeFirst()
     {
         Check.That(Count > 0, "only a message in flight is freed");
         Bytes -= _ring[_start].Bytes;

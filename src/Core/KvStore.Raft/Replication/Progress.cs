@@ -24,6 +24,10 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     private bool _isFull;
     private int _silentTicks;
 
+    // Entries for the peer are being read from disk. If the state changes meanwhile, they do not count as sent.
+    private bool _awaitsDisk;
+    private bool _isDiskOutdated;
+
     public MemberId Member { get; } = member;
 
     public bool IsLearner { get; set; }
@@ -59,15 +63,20 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
     public Inflights Inflights { get; } = inflights;
 
-    public bool IsPaused => _isFull || State switch
+    public PeerStatus Status => new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes) { IsPrompt = IsPrompt };
+
+    public bool IsPaused => _isFull || _awaitsDisk || State switch
     {
         ReplicationState.Probe => _probeSent,
-        ReplicationState.Replicate => Inflights.IsFull,
+        ReplicationState.Replicate => Inflights.IsFull && !_mustSend,
         _ => true,
     };
 
     /// <summary>True if the peer must get an append now, even an empty one, because earlier ones may be lost.</summary>
     public bool MustSend => _mustSend;
+
+    /// <summary>True if a probe for <see cref="Next"/> has no answer yet. Its entries may still be on their way.</summary>
+    public bool IsProbeOpen { get; private set; }
 
     public bool HasSomethingToHear(LogIndex last, LogIndex committed) =>
         _mustSend || Next <= last || CommitSent < LogIndex.Min(committed, Next.Previous);
@@ -102,12 +111,25 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     {
         _mustSend = false;
         if (State == ReplicationState.Probe)
-            _probeSent = true;
+            _probeSent = IsProbeOpen = true;
         else if (last >= Next)
             Inflights.Add(last, bytes);
         if (State == ReplicationState.Replicate)
             Next = last.Next;
         CommitSent = LogIndex.Max(CommitSent, LogIndex.Min(committed, last));
+    }
+
+    public void AwaitDisk() => (_awaitsDisk, _isDiskOutdated) = (true, false);
+
+    public void SentFromDisk(ReadOnlySpan<(LogIndex Last, long Bytes)> sent, LogIndex committed)
+    {
+        _awaitsDisk = false;
+        foreach (var (last, bytes) in sent)
+        {
+            // The peer's answer may have come before this report.
+            if (!_isDiskOutdated && last >= Next)
+                Sent(last, bytes, committed);
+        }
     }
 
     /// <summary>False if the answer contains no news.</summary>
@@ -146,7 +168,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         if (index.Next != Next)
             return false;
         Next = LogIndex.Max(LogIndex.Min(index, agreement.Next), Match.Next);
-        _probeSent = false;
+        _probeSent = IsProbeOpen = false;
         _mustSend = true;
         return true;
     }
@@ -157,8 +179,6 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         CommitKnown = LogIndex.Max(CommitKnown, commit);
         RoundAnswered = Math.Max(RoundAnswered, round);
         _probeSent = false;
-        if (State == ReplicationState.Replicate && Inflights.IsFull)
-            Inflights.FreeFirst();
         if (State == ReplicationState.Probe || Match < last)
             _mustSend = true;
     }
@@ -186,7 +206,8 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     private void Become(ReplicationState state)
     {
         State = state;
-        _probeSent = false;
+        _isDiskOutdated = true;
+        _probeSent = IsProbeOpen = false;
         _mustSend = true;
         Inflights.Clear();
         Next = Match.Next;

@@ -186,6 +186,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             return;
         }
 
+        core.NeededFrom = message.HintIndex;
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
             _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;

@@ -224,6 +224,9 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public void OnUnreachable(MemberId member) => _peers.Find(member)?.Unreachable();
 
+    public void OnSentFromDisk(in RaftMessage first, ReadOnlySpan<(LogIndex Last, long Bytes)> sent) =>
+        _peers.Find(first.To)?.SentFromDisk(sent, first.Commit);
+
     public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) => _peers.Find(member)
         ?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
 
@@ -335,11 +338,11 @@ internal sealed class Leader(RaftCore core) : IRole
             }
 
             var append = core.To(peer.Member, RaftMessageKind.Append) with { Index = previous, LogTerm = previousTerm, Commit = log.Committed };
-            if (log.UnloadedFrom(peer.Next) is { } unloaded)
+            if (peer.IsProbeOpen || peer.Inflights.IsFull || peer.Next < log.FirstLoaded)
             {
-                if (!TrySendFromDisk(peer, append, unloaded))
-                    return;
-                continue;
+                if (!TrySendFromDisk(peer, append) && peer.MustSend)
+                    AskForAnswer(peer, append);
+                return;
             }
 
             var entries = peer.Next <= log.LastIndex ? log.Slice(peer.Next, core.Options.AppendBytesMax) : default;
@@ -352,22 +355,23 @@ internal sealed class Leader(RaftCore core) : IRole
     }
 
     /// <summary>False if the peer must answer first. A probe has no entries, because it may be repeated with every heartbeat.</summary>
-    private bool TrySendFromDisk(Progress peer, in RaftMessage append, (LogIndex Last, long Bytes) unloaded)
+    private bool TrySendFromDisk(Progress peer, in RaftMessage append)
     {
-        if (peer.State == ReplicationState.Replicate && peer.Inflights.Count < core.Options.AppendsFromDiskMax)
-        {
-            core.Out.FromDiskList.Add((append, unloaded.Last));
-            peer.Sent(unloaded.Last, unloaded.Bytes, append.Commit);
-            return true;
-        }
+        var options = core.Options;
+        var appends = Math.Min(options.AppendsFromDiskMax, options.InflightMessagesMax) - peer.Inflights.Count;
+        if (peer.State != ReplicationState.Replicate || peer.Inflights.IsFull || appends <= 0)
+            return false;
+        var bytes = options.InflightBytesMax - peer.Inflights.Bytes;
+        core.Out.FromDiskList.Add(new DiskAppends(append, core.Log.FirstLoaded.Previous, options.AppendBytesMax, appends, bytes));
+        peer.AwaitDisk();
+        return true;
+    }
 
-        if (peer.MustSend)
-        {
-            core.Send(append);
-            peer.Sent(append.Index, 0, append.Commit);
-        }
-
-        return false;
+    // The answer to an empty append shows whether the earlier ones were lost. More entries would only fill the queue of a slow link.
+    private void AskForAnswer(Progress peer, in RaftMessage append)
+    {
+        core.Send(append);
+        peer.Sent(append.Index, 0, append.Commit);
     }
 
     private void SendCommit(Progress peer)
@@ -397,7 +401,7 @@ internal sealed class Leader(RaftCore core) : IRole
                 continue;
             core.Send(core.To(peer.Member, RaftMessageKind.Heartbeat) with
             {
-                Commit = LogIndex.Min(core.Log.Committed, peer.Match), Token = token,
+                Commit = LogIndex.Min(core.Log.Committed, peer.Match), Token = token, HintIndex = core.NeededFrom,
             });
         }
     }

@@ -53,6 +53,8 @@ internal sealed class LogDirectory
         }
     }
 
+    public DiskSpace Space() => _fileSystem.SpaceOf(_path);
+
     public IFile Open(SegmentName name) => _fileSystem.Open(PathOf(name));
 
     public IFile OpenForReading(SegmentName name) => _fileSystem.OpenForReading(PathOf(name));

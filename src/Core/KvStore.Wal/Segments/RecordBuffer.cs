@@ -10,7 +10,6 @@ namespace KvStore.Wal;
 internal sealed class RecordBuffer
 {
     public const int EntryPrefixBytes = 1 + 1 + 8 + 8;
-    public const int MarkPrefixBytes = 1 + 1 + 8 + 8;
     public const int HardStatePayloadBytes = 1 + 8 + 8 + 8;
     public const int HeadPayloadBytes = 1 + 1 + 8 + 8 + 8 + 8;
     public const byte FormatVersion = 1;
@@ -51,8 +50,6 @@ internal sealed class RecordBuffer
 
     public static long EntrySize(int dataLength) => RecordFrame.SizeOf(EntryPrefixBytes + (long)dataLength);
 
-    public static long MarkSize(int membershipLength) => RecordFrame.SizeOf(MarkPrefixBytes + (long)membershipLength);
-
     public static long HardStateSize => RecordFrame.SizeOf(HardStatePayloadBytes);
 
     public static long SealSize => RecordFrame.SizeOf(1);
@@ -88,14 +85,12 @@ internal sealed class RecordBuffer
         End(length, durableBefore);
     }
 
-    public void AddMark(WalSnapshot snapshot, bool emptiesLog, long durableBefore)
+    public void AddMark(LogMark mark, bool emptiesLog, long durableBefore)
     {
-        var length = MarkPrefixBytes + snapshot.Membership.Length;
+        var length = mark.PayloadBytes;
         var payload = Begin(length, RecordType.Mark);
         payload[1] = emptiesLog ? (byte)1 : (byte)0;
-        BinaryPrimitives.WriteUInt64LittleEndian(payload[2..], snapshot.Index.Value);
-        BinaryPrimitives.WriteUInt64LittleEndian(payload[10..], snapshot.Term.Value);
-        snapshot.Membership.Span.CopyTo(payload[MarkPrefixBytes..]);
+        mark.Write(payload);
         End(length, durableBefore);
     }
 

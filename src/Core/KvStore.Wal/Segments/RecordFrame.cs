@@ -91,7 +91,7 @@ internal enum RecordType : byte
     /// <summary>One entry of the raft log. An entry at or below the last index replaces everything from that index on.</summary>
     Entry = 3,
 
-    /// <summary>The log starts after this index.</summary>
+    /// <summary>See <see cref="LogMark"/>.</summary>
     Mark = 4,
 
     /// <summary>The last record of a segment that has a successor.</summary>

@@ -66,6 +66,12 @@ public sealed class OsFileSystem : IFileSystem
         return names;
     });
 
+    public DiskSpace SpaceOf(string directory) => Guard("measure the disk of", directory, () =>
+    {
+        var disk = new DriveInfo(directory);
+        return new DiskSpace(disk.TotalSize, disk.AvailableFreeSpace);
+    });
+
     public void CreateDirectory(string path) => Guard("create directory", path, () => Directory.CreateDirectory(path, PrivateDirectory));
 
     public void Rename(string from, string to) => Guard("rename", from, () =>

@@ -1,11 +1,16 @@
-using KvStore.Primitives;
-
-namespace KvStore.Wal;
+namespace KvStore.Primitives;
 
 /// <summary>The term of each index of the log, stored as runs. The term changes only with a new leader, so a few pairs describe millions of entries.</summary>
+/// <remarks>Raft and the log on disk each compile this file. Primitives is a published package, and this type is not for its users.</remarks>
 internal sealed class TermRuns
 {
     private readonly List<(LogIndex First, Term Term)> _runs = [];
+
+    /// <summary>The entry before the log's first one.</summary>
+    public LogIndex Start => _runs[0].First;
+
+    /// <summary>The runs that begin at or before an index. The first one begins at <see cref="Start"/>.</summary>
+    public List<(LogIndex First, Term Term)> UpTo(LogIndex last) => _runs.FindAll(run => run.First <= last);
 
     /// <summary>Restarts with an empty log after this position.</summary>
     public void StartAfter(LogIndex index, Term term)
@@ -25,8 +30,10 @@ internal sealed class TermRuns
     public void ForgetBelow(LogIndex index)
     {
         var keep = _runs.FindLastIndex(run => run.First <= index);
-        if (keep > 0)
-            _runs.RemoveRange(0, keep);
+        if (keep < 0)
+            return;
+        _runs.RemoveRange(0, keep);
+        _runs[0] = (index, _runs[0].Term);
     }
 
     public void Add(LogIndex index, Term term)

@@ -1,0 +1,60 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Wal;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Decides which segments of the log stay on disk (ADR 0060). The latest <see cref="NodeOptions.CatchUpBytes"/> always do. Older ones stay
+/// for members that lack them, within <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
+/// </summary>
+internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
+{
+    /// <summary>Moves the mark and the start of the log. True if more than the usual amount stays, so that the question must be asked again.</summary>
+    public bool Trim(LogMessage.Trim trim)
+    {
+        var (flushed, start) = (LogIndex.Max(trim.Flushed, log.Mark), LogIndex.Max(trim.Start, log.FirstIndex.Previous));
+        var (spare, isLong) = (default(long?), false);
+        foreach (var cut in log.Cuts())
+        {
+            if (cut.Index <= start)
+                continue;
+            if (cut.Index > flushed || cut.BytesAfter < options.CatchUpBytes / 2)
+                break;
+            if (cut.Index >= trim.NeededFrom || cut.Index >= trim.WantedFrom)
+            {
+                var held = Math.Max(cut.BytesBefore - options.CatchUpBytes, 0);
+                spare ??= SpareBytes(held, trim.StoreFileBytes);
+                isLong = held <= spare && (cut.Index >= trim.NeededFrom || held <= trim.SnapshotBytes);
+                if (isLong)
+                    break;
+                if (IsLost(trim.NeededFrom) || IsLost(trim.WantedFrom))
+                    GiveUp(cut.Index, held > spare ? "not enough free disk space" : "a snapshot is smaller than these entries");
+            }
+
+            start = cut.Index;
+            bool IsLost(LogIndex? first) => first > start && first <= cut.Index;
+        }
+
+        log.MarkFlushed(flushed, start);
+        return isLong;
+    }
+
+    /// <summary>Removes all entries before the mark, because some cannot be read. This member does not need them.</summary>
+    public void OnDamage(StorageException damage)
+    {
+        GiveUp(log.Mark, damage.Message);
+        log.MarkFlushed(log.Mark, start: log.Mark);
+    }
+
+    private void GiveUp(LogIndex upTo, string reason) => trace.Emit(new TraceEvent(TraceKind.WalGivenUp, upTo.Next.Value, Detail: reason));
+
+    private long SpareBytes(long heldBytes, long storeFileBytes)
+    {
+        var disk = files.SpaceOf(options.WalDirectory);
+        // Two disks of the same size count as one, which errs on the safe side.
+        var hasOwnDisk = !options.WalDirectory.StartsWith(options.MemberDirectory, StringComparison.Ordinal)
+            && files.SpaceOf(options.StoreDirectory).TotalBytes != disk.TotalBytes;
+        return disk.SpareBytes(heldBytes, options.Wal.SegmentBytes, hasOwnDisk ? 0 : storeFileBytes);
+    }
+}

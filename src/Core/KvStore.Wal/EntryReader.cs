@@ -1,0 +1,66 @@
+using KvStore.Primitives;
+
+namespace KvStore.Wal;
+
+/// <summary>
+/// Reads entries of a log from its files, and checks each record as the start does. It needs no index of the files: an entry is the first
+/// record with its index and its term, because an entry that was overwritten has another term.
+/// </summary>
+internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, List<SegmentExtent> segments, EntryPlaces places, TermRuns terms)
+{
+    /// <summary>Below the garbage collector's threshold for large objects.</summary>
+    private const int WindowBytes = 64 << 10;
+
+    /// <summary>One call skips at most this much, because syncs wait meanwhile. The next call continues there.</summary>
+    private const long SkippedBytesMax = 4 << 20;
+
+    /// <summary>See <see cref="WriteAheadLog.ReadSome"/>.</summary>
+    public void Read(LogIndex next, LogIndex last, long bytesMax, List<LogEntry> destination)
+    {
+        var (_, sequence, offset) = places.Before(next, segments);
+        long bytes = 0, skipped = 0;
+        for (; ; sequence++, offset = 0)
+        {
+            var name = segments[(int)(sequence - segments[0].Name.Sequence)].Name;
+            using var file = directory.OpenForReading(name);
+            var reader = new SegmentReader(file, sequence, WindowBytes) { NextOffset = offset };
+            while (MoveNext(reader, name, next))
+            {
+                offset = reader.NextOffset;
+                if (!IsEntry(reader.Payload, next))
+                {
+                    skipped += reader.Payload.Length;
+                }
+                else if (bytes > 0 && bytes + reader.Payload.Length - RecordBuffer.EntryPrefixBytes + LogEntry.OverheadBytes > bytesMax)
+                {
+                    (offset, bytes) = (reader.CurrentOffset, bytesMax);
+                }
+                else
+                {
+                    destination.Add(Replay.EntryOf(reader.Payload));
+                    (next, bytes) = (next.Next, bytes + destination[^1].CostBytes);
+                }
+
+                if (next > last || bytes >= bytesMax || skipped >= SkippedBytesMax)
+                {
+                    places.Add(new EntryPlace(next, sequence, offset));
+                    return;
+                }
+            }
+        }
+    }
+
+    /// <summary>False at the end of a segment that has a successor.</summary>
+    private bool MoveNext(SegmentReader reader, SegmentName name, LogIndex wanted)
+    {
+        var offset = reader.NextOffset;
+        // The start does not read old segments, so their heads are checked here.
+        if (!reader.MoveNext() || (offset == 0 && Replay.IdentityOf(reader.Payload) != identity)
+            || ((RecordType)reader.Payload[0] == RecordType.Seal && name == segments[^1].Name))
+            throw WalErrors.Damaged(directory.PathOf(name), offset, $"entry {wanted} cannot be read");
+        return (RecordType)reader.Payload[0] != RecordType.Seal;
+    }
+
+    private bool IsEntry(ReadOnlySpan<byte> payload, LogIndex index) =>
+        (RecordType)payload[0] == RecordType.Entry && Replay.HeadOf(payload) is var head && head.Index == index && head.Term == terms.At(index);
+}

@@ -1,0 +1,216 @@
+using Google.Protobuf;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>
+/// A busy cluster in small: a store of 400 KB that does not compress, writes of 40 KB a second, and a usual log of 32 KB. The link to the
+/// member that is behind carries 80 KB a second, so the writes during one snapshot are six times the usual log.
+/// </summary>
+public sealed class KeptLogTests
+{
+    private const int Keys = 100;
+    private const int ValueBytes = 4_000;
+    private const int UsualBytes = 32_000;
+    private const int SegmentBytes = 16 << 10;
+    private const int LinkBytesPerSecond = 80_000;
+
+    /// <summary>The usual log, what is not flushed yet, and the parts of segments at both ends.</summary>
+    private const int ShortLogBytesMax = UsualBytes + (4 * SegmentBytes);
+
+    private static readonly TimeSpan _shorterThanASnapshot = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan _longerThanASnapshot = TimeSpan.FromSeconds(20);
+
+    private TestCluster _cluster = null!;
+    private int _writes;
+
+    [Theory]
+    [InlineData("restarted", "stays", null)]
+    [InlineData("restarted", "hands over", null)]
+    [InlineData("restarted", "is killed", null)]
+    [InlineData("restarted", "stays", 5UL)]
+    [InlineData("restarted", "hands over", 5UL)]
+    [InlineData("added", "stays", null)]
+    [InlineData("added", "hands over", null)]
+    [InlineData("replaced", "stays", null)]
+    public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(string how, string leaderThen, ulong? entries)
+    {
+        var (leader, other, late) = Begin(entries);
+        if (how != "added")
+            late.Kill();
+        if (how == "restarted")
+        {
+            _cluster.Run(_longerThanASnapshot);
+            late.Start();
+        }
+        else
+        {
+            late = Add(leader, replaces: how == "replaced" ? late.Id : MemberId.None);
+        }
+
+        _cluster.Network.SlowDown(late.Id, LinkBytesPerSecond);
+        _cluster.Until(() => Count(late, TraceKind.SnapshotInstalled) > 0, "the snapshot");
+        if (leaderThen == "is killed")
+            leader.Kill();
+        if (leaderThen == "hands over")
+            _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+
+        UntilCaughtUp(late);
+        Count(late, TraceKind.SnapshotReceiveStarted).Should().Be(1);
+        _cluster.Until(() => !late.Status.IsLearner, "the promotion");
+    }
+
+    [Theory]
+    [InlineData("nothing")]
+    [InlineData("the leader hands over")]
+    [InlineData("all lose power")]
+    public void LongAbsence_EndsWithoutASnapshot_AndTheLogShrinksAgain(string meanwhile)
+    {
+        var (leader, other, late) = Begin();
+        late.Kill();
+        _cluster.Run(_shorterThanASnapshot - TimeSpan.FromSeconds(2));
+        if (meanwhile == "the leader hands over")
+            _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+        foreach (var member in meanwhile == "all lose power" ? [leader, other] : Array.Empty<TestMember>())
+        {
+            member.LosePower();
+            member.Start();
+        }
+
+        _cluster.Run(TimeSpan.FromSeconds(2));
+        _cluster.Network.SlowDown(late.Id, LinkBytesPerSecond);
+        late.Start();
+
+        UntilCaughtUp(late);
+        Count(late, TraceKind.SnapshotReceiveStarted).Should().Be(0);
+        UntilLogsAreShort();
+    }
+
+    [Fact]
+    public void MemberDownForGood_CostsNoMoreThanASnapshot_AndThenNothing()
+    {
+        var (leader, other, late) = Begin();
+        late.Kill();
+
+        LargestLogWithin(_longerThanASnapshot, leader, other).Should().BeInRange(Keys * ValueBytes, (Keys * ValueBytes * 3 / 2) + ShortLogBytesMax);
+        LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeLessThan(ShortLogBytesMax);
+        leader.Traced.Should().ContainSingle(static traced => traced.Kind == TraceKind.WalGivenUp).Which.Detail.Should().Contain("snapshot is smaller");
+    }
+
+    /// <summary>The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300 KB more.</summary>
+    [Fact]
+    public void MemberDownForGood_TakesHalfOfASmallDisksSpareRoom()
+    {
+        const int SpareBytes = 300_000;
+        var (leader, other, late) = Begin();
+        leader.Disk.CapacityBytes = other.Disk.CapacityBytes = (2 * leader.Node!.Sizes.TotalBytes) + (3 * SegmentBytes) + UsualBytes + SpareBytes;
+        late.Kill();
+
+        LargestLogWithin(2 * _longerThanASnapshot, leader, other).Should().BeInRange(ShortLogBytesMax, ShortLogBytesMax + (SpareBytes / 2));
+        _cluster.AwaitOk(other, other.Put("still", "serving"));
+        leader.Traced.Should().Contain(static traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains("disk space"));
+    }
+
+    [Fact]
+    public void KeptLog_GivesWayToOtherUsersOfTheDisk_EvenWithoutWrites()
+    {
+        var (leader, other, late) = Begin();
+        late.Kill();
+        _cluster.Run(_shorterThanASnapshot);
+        _writes = -1;
+        _cluster.Run(TimeSpan.FromMinutes(1));
+        other.Disk.UsedBytes.Should().BeGreaterThan(300_000);
+
+        other.Disk.CapacityBytes = other.Disk.UsedBytes + 100_000;
+        _cluster.Run(TimeSpan.FromSeconds(1.5));
+
+        other.Disk.UsedBytes.Should().BeLessThan(ShortLogBytesMax);
+        leader.Disk.UsedBytes.Should().BeGreaterThan(300_000);
+    }
+
+    [Fact]
+    public void SetNumberOfEntries_IsKeptBeyondTheUsualBytes_AndNoMore()
+    {
+        var (leader, other, _) = Begin(entries: 200);
+        _cluster.Run(2 * _longerThanASnapshot);
+
+        LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeInRange(170 * ValueBytes, (200 * ValueBytes) + ShortLogBytesMax);
+    }
+
+    [Fact]
+    public void DamageInTheKeptLog_CostsASnapshot_AndNoMember()
+    {
+        var (leader, _, late) = Begin();
+        late.Kill();
+        _cluster.Run(_shorterThanASnapshot);
+        leader.Disk.FlipBit("data/member/wal/" + leader.Disk.List("data/member/wal")[5], 1000, 0);
+        late.Start();
+
+        UntilCaughtUp(late);
+        (leader.Status.IsLeader, leader.IsAlive, Count(late, TraceKind.SnapshotReceiveStarted)).Should().Be((true, true, 1));
+        leader.Traced.Should().Contain(static traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains("damaged"));
+    }
+
+    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null)
+    {
+        _cluster = TestCluster.Found(3, seed: 1, options => options with
+        {
+            CatchUpBytes = UsualBytes, CatchUpEntries = entries, CompactLogEvery = 5, FlushAfterBytes = SegmentBytes, LogChunkEntriesMax = 4,
+            LoadedLogBytesMax = 20_000, SnapshotChunkBytes = 8_000, Wal = options.Wal with { LoadedBytesMax = 20_000 },
+        });
+        var leader = _cluster.Leader();
+        while (_writes < Keys)
+            _cluster.AwaitOk(leader, Put(leader));
+        WriteOn();
+        _cluster.Run(TimeSpan.FromSeconds(2));
+        var followers = _cluster.Members.Where(member => member != leader).ToList();
+        return (leader, followers[0], followers[1]);
+    }
+
+    /// <summary>Overwrites ten keys a second, and compacts once, until <see cref="_writes"/> is set to -1.</summary>
+    private void WriteOn() => _cluster.World.After(TimeSpan.FromMilliseconds(100), () =>
+    {
+        if (_writes < 0)
+            return;
+        WriteOn();
+        if (_cluster.Alive.FirstOrDefault(static member => member.Status.IsLeader) is not { } leader)
+            return;
+        Put(leader);
+        if (_writes % 10 == 0)
+            leader.Propose(CommandKind.Compaction, new CompactionRequest { Revision = leader.CurrentRevision.Value }.ToByteArray());
+    });
+
+    private RequestId Put(TestMember member)
+    {
+        var value = new byte[ValueBytes];
+        _cluster.World.Chance.Fill(value);
+        return member.Propose(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("k" + (_writes++ % Keys)), Value = ByteString.CopyFrom(value) }.ToByteArray());
+    }
+
+    private TestMember Add(TestMember leader, MemberId replaces)
+    {
+        var request = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], AutoPromote = true, Replaces = replaces,
+        };
+        _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, request)));
+        return _cluster.Join(request.Member, "m9");
+    }
+
+    private void UntilCaughtUp(TestMember late) => _cluster.Until(
+        () => _cluster.Alive.Any(member => member.Status.IsLeader && member.Status.LastIndex <= late.Status.AppliedIndex), "the end of the log");
+
+    private void UntilLogsAreShort() => _cluster.Until(() => _cluster.Members.All(static member => member.Disk.UsedBytes < ShortLogBytesMax), "short logs");
+
+    private long LargestLogWithin(TimeSpan time, params TestMember[] members)
+    {
+        long largest = 0;
+        for (var end = _cluster.World.Now + time; _cluster.World.Now < end; _cluster.Run(TestMember.TickInterval))
+            largest = Math.Max(largest, members.Max(static member => member.Disk.UsedBytes));
+        return largest;
+    }
+
+    private static int Count(TestMember member, TraceKind kind) => member.Traced.Count(traced => traced.Kind == kind);
+}

@@ -1,0 +1,88 @@
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Simulation;
+
+/// <summary>
+/// A member always catches up. In a cluster that has healed, a follower is away for long, and returns behind a link that is only a few
+/// times as fast as the writes. It must catch up while they go on, with at most one snapshot, even if the leader changes after that one.
+/// It must need none if the entries that it missed are smaller than a snapshot.
+/// </summary>
+internal sealed class CatchUpPhase(NodeRun run)
+{
+    private const int ValueBytes = 2_000;
+
+    /// <summary>More than a put needs in the log beside its value.</summary>
+    private const int AroundValueBytes = 200;
+
+    private const int LinkBytesPerSecondMin = 30_000;
+
+    private static readonly TimeSpan _writePause = TimeSpan.FromMilliseconds(200);
+
+    private long _writtenBytes;
+    private bool _isOver;
+
+    private SimulatedWorld World => run.World;
+
+    public void Run()
+    {
+        var voters = run.Active.Where(static member => !member.Node!.Status.IsLearner).ToList();
+        if (voters.Count < 3)
+            return;
+        var followers = run.Active.Where(member => member != run.Leader).ToList();
+        var late = followers[World.Chance.Below(followers.Count)];
+        var (begun, installed) = (late.SnapshotsBegun, late.SnapshotsInstalled);
+        var absence = World.Between(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(15));
+        late.Kill(absence);
+        WriteOn();
+        run.Must(() => late.IsUp, "a member does not start after a long absence");
+        if (World.Failure is not null || run.Leader is not { Node: { } leader } first)
+            return;
+
+        var snapshotsMax = IsLogKept(leader) ? 0 : 1;
+        run.Network.SlowDown(late.Id, Math.Max(LinkBytesPerSecondMin, leader.Sizes.TotalBytes / 5));
+        run.Must(() => HasCaughtUp(late) || late.SnapshotsInstalled > installed, "a member gets neither the log nor a snapshot");
+        if (!HasCaughtUp(late) && World.Chance.Chance(1, 2))
+            ReplaceLeader(first, voters.First(member => member != first && member != late));
+        run.Must(() => HasCaughtUp(late), "a member behind a slow link does not catch up");
+        _isOver = true;
+        run.Network.SpeedUp(late.Id);
+
+        var snapshots = late.SnapshotsBegun - begun;
+        if (snapshots > snapshotsMax)
+            World.Fail($"member {late.Id} needed {snapshots} snapshots after {absence}, where {snapshotsMax} are enough");
+        World.Sometimes(snapshots > 0 ? "a member caught up with one snapshot" : "a member caught up from the log");
+        if (snapshotsMax == 0)
+            World.Sometimes("a member had to catch up from the log");
+    }
+
+    /// <summary>The oldest segment that is needed may have other entries, too.</summary>
+    private bool IsLogKept(KvNode leader) => run.Options is { CatchUpEntries: null } options
+        && _writtenBytes + Math.Max(options.Wal.SegmentBytes, options.CommandBytesMax) <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
+
+    private bool HasCaughtUp(NodeMember late) => late.IsUp && run.Leader?.Node!.Status.LastIndex <= late.Node!.Status.AppliedIndex;
+
+    private void ReplaceLeader(NodeMember leader, NodeMember successor)
+    {
+        World.Sometimes("fault: new leader after a snapshot");
+        if (World.Chance.Chance(1, 2))
+            leader.Kill();
+        else
+            leader.Process!.Run(() => leader.Node!.TryAsk(AnyRequest(), new NodeRequest.TransferLeadership(successor.Id)));
+    }
+
+    private void WriteOn() => World.After(_writePause, () =>
+    {
+        if (_isOver)
+            return;
+        WriteOn();
+        if (run.Leader is not { } leader)
+            return;
+        var (request, value) = (AnyRequest(), new byte[ValueBytes]);
+        World.Chance.Fill(value);
+        _writtenBytes += ValueBytes + AroundValueBytes;
+        leader.Process!.Run(() => leader.Node!.TryPropose(request, ClientCalls.Put(request, NodeClients.Keys, value)));
+    });
+
+    private RequestId AnyRequest() => new(World.Chance.NextUInt64() | (1UL << 63));
+}
