@@ -1,0 +1,186 @@
+using System.Diagnostics;
+using System.Globalization;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// Members catch up while clients write 4 MB a second, over links of 20 MB a second. KVSTORE_CATCH_UP_MB=2000 runs it with a store of that
+/// size; below 400, the usual log would cover the absence. The small disks are in memory, and mounting them needs root.
+/// </summary>
+[Collection(nameof(WholeMachine))]
+[Trait("Tier", "soak")]
+public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposable
+{
+    private const long Mega = 1_000_000;
+    private const long WriteBytesPerSecond = 4 * Mega;
+    private const long LinkBytesPerSecond = 20 * Mega;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+
+    private readonly SlowRelay[] _relays = [.. FreePorts.Take(4).Select(static port => new SlowRelay(port))];
+    private readonly TestFolder _disks = new();
+    private readonly List<string> _mounted = [];
+
+    public static bool IsAskedFor => Megabytes is not null;
+
+    private static string? Megabytes => Environment.GetEnvironmentVariable("KVSTORE_CATCH_UP_MB");
+
+    private static long StoreBytes => long.Parse(Megabytes!, CultureInfo.InvariantCulture) * Mega;
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var relay in _relays)
+            await relay.DisposeAsync();
+        foreach (var disk in _mounted)
+            await ChildProcess.RunAsync("umount", ["--lazy", disk]);
+        _disks.Dispose();
+    }
+
+    [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
+    public async Task ReplacedMember_NeedsOneSnapshot_AndARestartedOneNone()
+    {
+        using var cluster = await TlsCluster.StartAsync(3, name => Flags(name, members: 3));
+        await UnderLoadAsync(cluster, StoreBytes, async (followers, load) =>
+        {
+            var joiner = await cluster.MakeJoinerAsync(Flags("m4", members: 4));
+            await ReplaceAsync(cluster, followers[0], joiner);
+            await UntilCaughtUpAsync(cluster, joiner, load);
+            SnapshotsOf(joiner).Should().Be(1, joiner.Process.Errors);
+
+            // Two minutes for a store of 2 GB.
+            var (late, backAt) = (followers[1], load.WrittenBytes + (StoreBytes * 24 / 100));
+            await late.KillAsync();
+            await UntilAsync("the absence", () => Task.FromResult(load.WrittenBytes >= backAt));
+            late.Start();
+            await UntilCaughtUpAsync(cluster, late, load);
+            SnapshotsOf(late).Should().Be(0, late.Process.Errors);
+        });
+    }
+
+    /// <summary>The disks have room for a merge and a snapshot, and little more. Clients write as much as was free when the member went.</summary>
+    [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
+    public async Task MemberDownForGood_DoesNotFillSmallDisks()
+    {
+        var storeBytes = Math.Max(StoreBytes / 8, 150 * Mega);
+        foreach (var name in new[] { "m1", "m2", "m3" })
+            await MountAsync(_disks.Combine(name), (3 * storeBytes) + (450 * Mega));
+        using var cluster = await TlsCluster.StartAsync(3, name => [.. Flags(name, members: 3), "--data-dir", Path.Combine(_disks.Combine(name), "data")]);
+        await UnderLoadAsync(cluster, storeBytes, async (followers, load) =>
+        {
+            await followers[0].KillAsync();
+            cluster.Retire(followers[0]);
+            var free = cluster.Members.Select(member => new DriveInfo(_disks.Combine(member.Name))).ToList();
+            var (end, least) = (load.WrittenBytes + free.Max(static disk => disk.AvailableFreeSpace), long.MaxValue);
+            await UntilAsync("the writes", () =>
+            {
+                least = Math.Min(least, free.Min(static disk => disk.AvailableFreeSpace));
+                return Task.FromResult(load.WrittenBytes >= end);
+            });
+
+            output.WriteLine($"at least {least / Mega} MB were free");
+            string.Concat(cluster.Members.Select(static member => member.Process.Errors)).Should().Contain("not enough free disk space");
+        });
+    }
+
+    /// <summary>No write may fail or be lost meanwhile, and all members must end with the same data.</summary>
+    private async Task UnderLoadAsync(TlsCluster cluster, long storeBytes, Func<ServerProcess[], OverwriteLoad, Task> act)
+    {
+        using var channel = cluster.Connect(await cluster.LeaderAsync());
+        await using var load = new OverwriteLoad(channel, storeBytes, WriteBytesPerSecond);
+        await load.FillAsync();
+        foreach (var relay in _relays)
+            relay.Limit(LinkBytesPerSecond);
+        var leader = await cluster.LeaderAsync();
+        using var book = new PutLoad(channel, writers: 4, putsPerSecond: 40, attemptLimit: TimeSpan.FromSeconds(10));
+        load.Start();
+        book.Start();
+
+        await act([.. cluster.Members.Where(member => member != leader)], load);
+
+        await load.StopAsync();
+        await book.StopAsync();
+        output.WriteLine($"clients wrote {load.BytesPerSecond / Mega:F2} MB a second; the longest pause was {book.TakeLongestGap().TotalSeconds:F2} s");
+        load.BytesPerSecond.Should().BeGreaterThan(0.95 * WriteBytesPerSecond);
+        book.Failures.Should().Be(0);
+        await cluster.AssertHoldsAsync(book.Acknowledged);
+    }
+
+    private async Task ReplaceAsync(TlsCluster cluster, ServerProcess old, ServerProcess joiner)
+    {
+        using var channel = cluster.Connect(old);
+        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID.ToString("x", CultureInfo.InvariantCulture);
+        using var command = ChildProcess.Start(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", id, Url(_relays[3].Port), "--name", joiner.Name]);
+        await UntilAsync("the new member's settings", () =>
+            Task.FromResult(command.HasExited || command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE", StringComparison.Ordinal)));
+        joiner.Start();
+        await UntilAsync("the replacement", () => Task.FromResult(command.HasExited || SnapshotsOf(joiner) > 1));
+        SnapshotsOf(joiner).Should().Be(1, joiner.Process.Errors);
+        await command.WaitForExitAsync(Patience);
+        command.ExitCode.Should().Be(0, command.Output + command.Errors);
+        cluster.Retire(old);
+    }
+
+    private async Task UntilCaughtUpAsync(TlsCluster cluster, ServerProcess member, OverwriteLoad load)
+    {
+        using var channel = cluster.Connect(member);
+        var goal = long.MaxValue;
+        await UntilAsync($"catching up {member.Name}", async () =>
+        {
+            // The member must have what was written when it was asked the time before.
+            member.Process.HasExited.Should().BeFalse(member.Process.Errors);
+            var earlier = goal;
+            goal = load.Revision;
+            try
+            {
+                var options = new CallOptions { Timeout = TimeSpan.FromSeconds(5) };
+                return (await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, options)).Header.Revision >= earlier;
+            }
+            catch (GrpcException)
+            {
+                return false;
+            }
+        });
+    }
+
+    private async Task UntilAsync(string what, Func<Task<bool>> isDone)
+    {
+        var clock = Stopwatch.StartNew();
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
+        while (!await isDone())
+        {
+            clock.Elapsed.Should().BeLessThan(Patience, $"{what} must end");
+            await poll.WaitForNextTickAsync();
+        }
+
+        output.WriteLine($"{what} took {clock.Elapsed.TotalSeconds:F0} s");
+    }
+
+    private async Task MountAsync(string path, long bytes)
+    {
+        Directory.CreateDirectory(path);
+        var mounted = await ChildProcess.RunAsync("mount", ["-t", "tmpfs", "-o", string.Create(CultureInfo.InvariantCulture, $"size={bytes}"), "tmpfs", path]);
+        mounted.ExitCode.Should().Be(0, mounted.Errors);
+        _mounted.Add(path);
+    }
+
+    /// <summary>The other members reach each one through its relay.</summary>
+    private string[] Flags(string name, int members)
+    {
+        var relay = _relays[name[^1] - '1'];
+        return
+        [
+            "--listen-peer-urls", Url(relay.TargetPort), "--initial-advertise-peer-urls", Url(relay.Port),
+            "--initial-cluster", string.Join(',', _relays[..members].Select(static (other, i) => $"m{i + 1}={Url(other.Port)}")),
+            "--quota-backend-bytes", (2 * StoreBytes).ToString(CultureInfo.InvariantCulture),
+        ];
+    }
+
+    private static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
+
+    /// <summary>Since the member's last start.</summary>
+    private static int SnapshotsOf(ServerProcess member) => member.Process.Errors.AsSpan().Count("receiving database snapshot");
+}
