@@ -26,7 +26,7 @@ internal sealed class TailsReport(BenchmarkOptions options, LoadResult full, Loa
         Line($"- {ProductionRows.Clients} clients put values of 256 B to 10,000 keys, through all members.");
         Line($"- The full load was {full.PerSecond:n0} puts a second. The measured load is half of that: {half.PerSecond:n0} a second were answered, and {half.Failures.Values.Sum():n0} calls failed.");
         Line($"- The time of a put counts from when it was due, so it includes waiting for the client's previous put.");
-        Line($"- Every {(options.TailsDuration / TailsRun.Parts).TotalSeconds:0.#} s, all history is compacted. After every second compaction, a client reads a snapshot as fast as it can.");
+        Line($"- Every {(options.TailsDuration / TailsRun.Parts).TotalSeconds:0.#} s, all old versions are compacted. After every second compaction, a client reads a snapshot as fast as it can.");
         foreach (var kind in done.GroupBy(static work => work.Burden))
             Line($"- {kind.Key}s: {kind.Count()}, of {kind.Average(static work => work.Took.TotalSeconds):0.#} s{Size(kind.Average(static work => work.Bytes))} on average.");
         Line($"- The members synced their logs {syncs.All:n0} times; {syncs.Over16Ms:n0} of these syncs took more than 16 ms.");
