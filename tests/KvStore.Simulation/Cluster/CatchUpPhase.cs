@@ -24,6 +24,9 @@ internal sealed class CatchUpPhase(NodeRun run)
 
     private SimulatedWorld World => run.World;
 
+    /// <summary>The end of a segment stays empty if the next put does not fit into it.</summary>
+    private long PutBytesOnDisk => run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + AroundValueBytes));
+
     public void Run()
     {
         var voters = run.Active.Where(static member => !member.Node!.Status.IsLearner).ToList();
@@ -80,7 +83,7 @@ internal sealed class CatchUpPhase(NodeRun run)
             return;
         var (request, value) = (AnyRequest(), new byte[ValueBytes]);
         World.Chance.Fill(value);
-        _writtenBytes += ValueBytes + AroundValueBytes;
+        _writtenBytes += PutBytesOnDisk;
         leader.Process!.Run(() => leader.Node!.TryPropose(request, ClientCalls.Put(request, NodeClients.Keys, value)));
     });
 

@@ -13,6 +13,7 @@ internal sealed class WatchClient(NodeRun run, int number)
     private const int WatchersMax = 3;
 
     private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan Prompt = TimeSpan.FromMilliseconds(2);
 
     private readonly NodeRun _run = run;
     private readonly List<WatchChecker> _watchers = [];
@@ -20,7 +21,7 @@ internal sealed class WatchClient(NodeRun run, int number)
     private long _made;
     private long _attempts;
 
-    /// <summary>How slow the client reads: the time until it gives the credit of a frame back.</summary>
+    /// <summary>How slow the client reads until the faults have healed: the time until it gives the credit of a frame back.</summary>
     private TimeSpan _slowness;
 
     private SimulatedWorld World => _run.World;
@@ -55,7 +56,7 @@ internal sealed class WatchClient(NodeRun run, int number)
             _watchers.RemoveAt(World.Chance.Below(_watchers.Count));
         while (_watchers.Count == 0 || (!_run.IsHealed && _watchers.Count < WatchersMax && Chance(2)))
             _watchers.Add(MakeWatcher());
-        _slowness = _run.IsHealed || Chance(2) ? TimeSpan.FromMilliseconds(2) : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
+        _slowness = _run.IsHealed || Chance(2) ? Prompt : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
         var attempt = ++_attempts;
         if (_run.AnyMember() is not { IsUp: true } member)
             return;
@@ -199,7 +200,7 @@ internal sealed class WatchClient(NodeRun run, int number)
                 Later(() => Return(credit));
         }
 
-        private void Later(Action act) => _process.After(_client.World.Between(TimeSpan.Zero, _client._slowness), act);
+        private void Later(Action act) => _process.After(_client.World.Between(TimeSpan.Zero, _client._run.IsHealed ? Prompt : _client._slowness), act);
 
         /// <summary>A member that refuses a message of a stream loses the stream: nothing on it may be missing.</summary>
         private void Post(in WatchMessage message)

@@ -80,7 +80,8 @@ internal sealed class LogLane(
     private void SendAppends(in DiskAppends request)
     {
         var (append, sent, bytes, isLost) = (request.First, new List<(LogIndex Last, long Bytes)>(), 0L, false);
-        while (!isLost && sent.Count < request.AppendsMax && bytes < request.BytesMax && Read(append.Index.Next, request) is [.., var last] entries)
+        while (!isLost && sent.Count < request.AppendsMax && bytes < request.BytesMax
+            && Read(append.Index.Next, request.Last, Math.Min(request.AppendBytesMax, request.BytesMax - bytes)) is [.., var last] entries)
         {
             isLost = !_sender.Send(append with { Entries = entries });
             sent.Add((last.Index, Count(entries)));
@@ -92,14 +93,14 @@ internal sealed class LogLane(
     }
 
     /// <summary>Empty if the entries are not found yet, or were removed after raft asked for them. Raft then decides again.</summary>
-    private LogEntry[] Read(LogIndex from, in DiskAppends request)
+    private LogEntry[] Read(LogIndex from, LogIndex last, long bytesMax)
     {
-        if (from < _log.FirstIndex || from > request.Last)
+        if (from < _log.FirstIndex || from > last)
             return [];
         var read = new List<LogEntry>();
         try
         {
-            _log.ReadSome(from, request.Last, request.AppendBytesMax, read);
+            _log.ReadSome(from, last, bytesMax, read);
             return [.. read];
         }
         catch (StorageException damage) when (damage.Failure is StorageFailure.Corrupt or StorageFailure.NotFound && from + (ulong)read.Count <= _log.Mark)
