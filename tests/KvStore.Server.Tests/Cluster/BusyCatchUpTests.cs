@@ -47,9 +47,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         await UnderLoadAsync(cluster, StoreBytes, async (followers, load) =>
         {
             var joiner = await cluster.MakeJoinerAsync(Flags("m4", members: 4));
-            await ReplaceAsync(cluster, followers[0], joiner);
+            output.WriteLine($"the replacement took {(await cluster.ReplaceAsync(followers[0], joiner, Url(_relays[3].Port))).TotalSeconds:F0} s");
             await UntilCaughtUpAsync(cluster, joiner, load);
-            SnapshotsOf(joiner).Should().Be(1, joiner.Process.Errors);
+            joiner.SnapshotsReceived().Should().Be(1, joiner.Process.Errors);
 
             // Two minutes for a store of 2 GB.
             var (late, backAt) = (followers[1], load.WrittenBytes + (StoreBytes * 24 / 100));
@@ -57,7 +57,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
             await UntilAsync("the absence", () => Task.FromResult(load.WrittenBytes >= backAt));
             late.Start();
             await UntilCaughtUpAsync(cluster, late, load);
-            SnapshotsOf(late).Should().Be(0, late.Process.Errors);
+            late.SnapshotsReceived().Should().Be(0, late.Process.Errors);
         });
     }
 
@@ -107,21 +107,6 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         load.BytesPerSecond.Should().BeGreaterThan(0.95 * WriteBytesPerSecond);
         book.Failures.Should().Be(0);
         await cluster.AssertHoldsAsync(book.Acknowledged);
-    }
-
-    private async Task ReplaceAsync(TlsCluster cluster, ServerProcess old, ServerProcess joiner)
-    {
-        using var channel = cluster.Connect(old);
-        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID.ToString("x", CultureInfo.InvariantCulture);
-        using var command = ChildProcess.Start(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", id, Url(_relays[3].Port), "--name", joiner.Name]);
-        await UntilAsync("the new member's settings", () =>
-            Task.FromResult(command.HasExited || command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE", StringComparison.Ordinal)));
-        joiner.Start();
-        await UntilAsync("the replacement", () => Task.FromResult(command.HasExited || SnapshotsOf(joiner) > 1));
-        SnapshotsOf(joiner).Should().Be(1, joiner.Process.Errors);
-        await command.WaitForExitAsync(Patience);
-        command.ExitCode.Should().Be(0, command.Output + command.Errors);
-        cluster.Retire(old);
     }
 
     private async Task UntilCaughtUpAsync(TlsCluster cluster, ServerProcess member, OverwriteLoad load)
@@ -180,7 +165,4 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     }
 
     private static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
-
-    /// <summary>Since the member's last start.</summary>
-    private static int SnapshotsOf(ServerProcess member) => member.Process.Errors.AsSpan().Count("receiving database snapshot");
 }

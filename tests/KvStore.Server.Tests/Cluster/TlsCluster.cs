@@ -78,13 +78,13 @@ internal sealed class TlsCluster : IDisposable
         _retired.Add(member);
     }
 
-    /// <summary>kvctl as an administrator of this cluster starts it.</summary>
-    public IEnumerable<string> CtlFlags()
+    /// <summary>kvctl as an administrator of this cluster starts it, with the endpoints of all members or of one.</summary>
+    public IEnumerable<string> CtlFlags(ServerProcess? only = null)
     {
         var tls = ClientTls();
         return
         [
-            "--endpoints", string.Join(',', Members.Select(Url)),
+            "--endpoints", only is null ? string.Join(',', Members.Select(Url)) : Url(only),
             "--cacert", tls.CaFile!, "--cert", tls.CertificateFile!, "--key", tls.KeyFile!,
             "--dial-timeout=10s", "--command-timeout=10s",
         ];

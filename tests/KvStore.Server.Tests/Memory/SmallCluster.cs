@@ -1,4 +1,3 @@
-using System.Globalization;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
@@ -167,10 +166,7 @@ internal sealed class SmallCluster : IDisposable
             try
             {
                 foreach (var member in Members.ToArray())
-                {
-                    var own = File.ReadLines($"/proc/{member.Process.Id}/status").First(static line => line.StartsWith("RssAnon:", StringComparison.Ordinal));
-                    Volatile.Write(ref _peakBytes, Math.Max(PeakBytes, 1024 * long.Parse(own["RssAnon:".Length..^2], CultureInfo.InvariantCulture)));
-                }
+                    Volatile.Write(ref _peakBytes, Math.Max(PeakBytes, member.OwnMemoryBytes()));
             }
             catch (Exception gone) when (gone is IOException or InvalidOperationException)
             {

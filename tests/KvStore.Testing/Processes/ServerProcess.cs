@@ -126,6 +126,14 @@ public sealed class ServerProcess : IDisposable
         }
     }
 
+    /// <summary>The memory that the system cannot take back from the process.</summary>
+    public long OwnMemoryBytes()
+    {
+        var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{Process.Id}/status"))
+            .First(static line => line.StartsWith("RssAnon:", StringComparison.Ordinal));
+        return 1024 * long.Parse(line["RssAnon:".Length..^2], CultureInfo.InvariantCulture);
+    }
+
     public async Task KillAsync()
     {
         Process.Signal(ChildProcess.SignalKill);

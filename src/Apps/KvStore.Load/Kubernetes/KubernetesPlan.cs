@@ -33,6 +33,9 @@ public sealed record KubernetesPlan
     /// <summary>How long the load runs before it is measured. Failures and faults count in this time, too.</summary>
     public required TimeSpan WarmUp { get; init; }
 
+    /// <summary>When the first API server restarts, counted from the start of the warm-up. Null: never.</summary>
+    public TimeSpan? RestartAfter { get; init; }
+
     public ulong Seed { get; init; } = 1;
 
     /// <summary>Called with true when the measured time begins, and with false when its calls have ended. The schedule waits for it.</summary>

@@ -55,7 +55,10 @@ public sealed class KubernetesRun
         await Task.WhenAll(_servers.Select(server => server.Lister.PrepareAsync(_resources.Leases, cancellationToken))).ConfigureAwait(false);
         var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
         using var watching = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var watches = Task.WhenAll(Watches.Select(watch => watch.RunAsync(filled, watching.Token)));
+        foreach (var watch in Watches)
+            watch.BeginAfter(filled);
+        var watches = Task.WhenAll(_servers.Select((server, number) =>
+            number == 0 && _plan.RestartAfter is { } time ? server.WatchWithRestartAsync(time, watching.Token) : server.WatchAsync(watching.Token)));
         try
         {
             await UntilWatchingAsync(cancellationToken).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
@@ -43,6 +44,31 @@ internal sealed class PlayedServer
         await work.ConfigureAwait(false);
         if (timed is { } row)
             _tally.Record(row, due);
+    }
+
+    /// <summary>Runs all watches until it is cancelled.</summary>
+    public Task WatchAsync(CancellationToken cancellationToken) => Task.WhenAll(Watches.Select(watch => watch.RunAsync(cancellationToken)));
+
+    /// <summary>Ends all watches after a time. Then it lists all resources at once, as a starting API server does, and resumes the watches.</summary>
+    public async Task WatchWithRestartAsync(TimeSpan restartAfter, CancellationToken cancellationToken)
+    {
+        using var firstLife = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        firstLife.CancelAfter(restartAfter);
+        await WatchAsync(firstLife.Token).ConfigureAwait(false);
+        try
+        {
+            await Task.WhenAll(_watches.Keys.Select(resource => Lister.ListAsync(resource, static _ => { }, cancellationToken))).ConfigureAwait(false);
+        }
+        catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        {
+            return;
+        }
+        catch (GrpcException failed)
+        {
+            _tally.Failed("list after the restart", failed);
+        }
+
+        await WatchAsync(cancellationToken).ConfigureAwait(false);
     }
 
     private async Task ReadAsync(KubernetesResource resource, long number, CancellationToken cancellationToken)

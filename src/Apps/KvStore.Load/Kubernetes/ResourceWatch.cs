@@ -27,10 +27,12 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
     /// <summary>Fails if the first stream ends before the server has confirmed the watch.</summary>
     public Task Created => _created.Task;
 
-    /// <summary>Watches the changes after a revision until it is cancelled.</summary>
-    public async Task RunAsync(long revision, CancellationToken cancellationToken)
+    /// <summary>The watch wants the changes after this revision.</summary>
+    public void BeginAfter(long revision) => _changes.OnProgress(server, revision);
+
+    /// <summary>Watches until it is cancelled. A further call goes on from there.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
-        _changes.OnProgress(server, revision);
         while (!cancellationToken.IsCancellationRequested)
         {
             var member = link.Member;

@@ -1,0 +1,162 @@
+using System.Diagnostics;
+using System.Globalization;
+using KvStore.Grpc.Client;
+using KvStore.Load;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>
+/// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader is killed, a member is
+/// replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the most that `./build.sh bench kubernetes` finds.
+/// KVSTORE_KUBERNETES_MINUTES shortens the run and its periods.
+/// </summary>
+[Collection(nameof(WholeMachine))]
+[Trait("Tier", "soak")]
+public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
+{
+    /// <summary>Of five minutes each.</summary>
+    private const int Periods = 12;
+
+    /// <summary>The peaks of two quarters differ by up to this factor, because merges, collections and lists meet by chance.</summary>
+    private const double PeakSpread = 1.15;
+
+    private static readonly string? Nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");
+    private static readonly TimeSpan Duration =
+        TimeSpan.FromMinutes(int.Parse(Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_MINUTES") ?? "60", CultureInfo.InvariantCulture));
+
+    private static readonly TimeSpan Period = Duration / Periods;
+    private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromMinutes(5) };
+
+    private readonly TestFolder _backups = new();
+    private readonly Stopwatch _clock = new();
+
+    public static bool IsAskedFor => Nodes is not null;
+
+    private string[] Flags => ["--quota-backend-bytes", "34359738368", "--memory-bytes", "4294967296", "--archive-url", "file://" + _backups.Combine("archive")];
+
+    public void Dispose() => _backups.Dispose();
+
+    [Fact(Skip = "set KVSTORE_KUBERNETES_NODES", SkipUnless = nameof(IsAskedFor))]
+    public async Task Load_WithFourEvents_LosesNothing_AndNothingGrows()
+    {
+        Directory.CreateDirectory(_backups.Combine("archive"));
+        using var cluster = await TlsCluster.StartAsync(3, Flags);
+        GrpcChannel[] Connect() => [.. cluster.Members.Select(member => cluster.Connect(member))];
+        var measuring = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var run = new KubernetesRun(new KubernetesPlan
+        {
+            Model = KubernetesModel.Of(int.Parse(Nodes!, CultureInfo.InvariantCulture)), Prefix = "/registry/", Channels = Connect(), ListChannels = Connect(),
+            Options = CallOptions.None, Period = Period, Duration = Duration, WarmUp = TimeSpan.Zero, RestartAfter = Period,
+            Seed = ulong.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture), OnMeasuring = _ => measuring.TrySetResult(),
+        });
+        using var abort = new CancellationTokenSource();
+        var load = run.RunAsync(abort.Token);
+        try
+        {
+            await await Task.WhenAny(measuring.Task, load);
+            _clock.Start();
+            var term = await DisturbAsync(cluster, run);
+            await UntilPeriodAsync(Periods / 2);
+            var troubles = run.Troubles;
+            var (third, last) = (await PeaksUntilAsync(cluster, Periods * 3 / 4), await PeaksUntilAsync(cluster, Periods));
+            var result = await load;
+
+            Say($"99 % of {result.Writes.Count} writes took {result.Writes.Micros(99) / 1000:F0} ms, and of {result.Events.Count} events {result.Events.Micros(99) / 1000:F0} ms");
+            Say(string.Join("; ", result.Reasons));
+            result.Faults.Should().BeEquivalentTo(new KubernetesFaults());
+            run.Troubles.Should().Be(troubles, "no call fails in the second half");
+            (await TermAsync(cluster)).Should().Be(term, "only the kill causes an election");
+            await AssertSameHashAsync(cluster);
+            foreach (var (before, after) in third.Zip(last))
+            {
+                after.MemoryMegabytes.Should().BeLessThan(before.MemoryMegabytes * PeakSpread, $"the memory of {after.Name} does not grow");
+                after.DiskMegabytes.Should().BeLessThan(before.DiskMegabytes * PeakSpread, $"the data directory of {after.Name} does not grow");
+            }
+        }
+        finally
+        {
+            await abort.CancelAsync();
+            await ((Task)load).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        }
+    }
+
+    /// <summary>Returns the term after the kill. Calls may fail only with the member that they go to.</summary>
+    private async Task<ulong> DisturbAsync(TlsCluster cluster, KubernetesRun run)
+    {
+        var term = await TermAsync(cluster);
+        await UntilPeriodAsync(2);
+        run.Troubles.Should().Be(0, "the restart of an API server makes no call fail");
+        (await TermAsync(cluster)).Should().Be(term, "the restart of an API server causes no election");
+
+        var killed = await cluster.LeaderAsync();
+        await killed.KillAsync();
+        await cluster.LeaderAsync();
+        killed.Start();
+        await killed.UntilReadyAsync();
+        term = await TermAsync(cluster);
+        Say($"{killed.Name} was killed and is back; {run.Troubles} calls have failed");
+
+        await UntilPeriodAsync(3);
+        var leader = await cluster.LeaderAsync();
+        var old = cluster.Members.First(member => member != leader && member != killed);
+        var joiner = await cluster.MakeJoinerAsync(Flags);
+        var took = await cluster.ReplaceAsync(old, joiner, $"https://127.0.0.1:{joiner.PeerPort}");
+        Say($"{old.Name} was replaced in {took.TotalSeconds:F0} s; {run.Troubles} calls have failed");
+
+        await UntilPeriodAsync(4.5);
+        var (troubles, file) = (run.Troubles, _backups.Combine("snapshot.db"));
+        var saved = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(leader), "--command-timeout=10m", "snapshot", "save", file], limit: TimeSpan.FromMinutes(10));
+        saved.ExitCode.Should().Be(0, saved.Errors);
+        Say($"a snapshot of {new FileInfo(file).Length / 1e6:F0} MB was saved");
+        File.Delete(file);
+        run.Troubles.Should().Be(troubles, "saving a snapshot makes no call fail");
+        return term;
+    }
+
+    private async Task<Footprint[]> PeaksUntilAsync(TlsCluster cluster, int period)
+    {
+        var peaks = cluster.Members.Select(member => Footprint.Of(cluster, member)).ToArray();
+        using var samples = new PeriodicTimer(TimeSpan.FromSeconds(1));
+        while (await samples.WaitForNextTickAsync() && _clock.Elapsed < Period * period)
+            peaks = [.. peaks.Zip(cluster.Members, (peak, member) => peak.Max(Footprint.Of(cluster, member)))];
+        Say("peaks: " + string.Join("; ", peaks.Select(static peak => $"{peak.Name} {peak.MemoryMegabytes:F0} MB of memory, {peak.DiskMegabytes:F0} MB on disk")));
+        return peaks;
+    }
+
+    private static async Task AssertSameHashAsync(TlsCluster cluster)
+    {
+        using var any = cluster.Connect(cluster.Members);
+        var request = new HashKVRequest { Revision = (await any.GetAsync("any")).Header.Revision };
+        var hashes = await Task.WhenAll(cluster.Members.Select(async member =>
+        {
+            using var channel = cluster.Connect(member);
+            await channel.GetAsync("any");
+            var answer = await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", request, HashKVResponse.Parser, Patient);
+            return (answer.Hash, answer.HashRevision, answer.CompactRevision);
+        }));
+        hashes.Distinct().Should().ContainSingle();
+    }
+
+    private static async Task<ulong> TermAsync(TlsCluster cluster)
+    {
+        using var channel = cluster.Connect(await cluster.LeaderAsync());
+        return (await channel.GetAsync("any")).Header.RaftTerm;
+    }
+
+    private Task UntilPeriodAsync(double period) => Task.Delay(TimeSpan.FromTicks(Math.Max(((Period * period) - _clock.Elapsed).Ticks, 0)));
+
+    private void Say(string text) => output.WriteLine($"{_clock.Elapsed:h\\:mm\\:ss} {text}");
+
+    private sealed record Footprint(string Name, double MemoryMegabytes, double DiskMegabytes)
+    {
+        public static Footprint Of(TlsCluster cluster, ServerProcess member) => new(
+            member.Name,
+            member.OwnMemoryBytes() / 1e6,
+            // A member may delete a file while they are counted.
+            new DirectoryInfo(cluster.Folder(member.Name)).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0) / 1e6);
+
+        public Footprint Max(Footprint other) => new(Name, Math.Max(MemoryMegabytes, other.MemoryMegabytes), Math.Max(DiskMegabytes, other.DiskMegabytes));
+    }
+}

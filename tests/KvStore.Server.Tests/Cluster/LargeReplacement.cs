@@ -1,0 +1,38 @@
+using System.Diagnostics;
+using System.Globalization;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>`kvctl member replace` on a store whose snapshot takes minutes.</summary>
+internal static class LargeReplacement
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
+
+    /// <summary>Returns how long the command took. The joiner must need exactly one snapshot.</summary>
+    public static async Task<TimeSpan> ReplaceAsync(this TlsCluster cluster, ServerProcess old, ServerProcess joiner, string peerUrl)
+    {
+        using var channel = cluster.Connect(old);
+        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID.ToString("x", CultureInfo.InvariantCulture);
+        var clock = Stopwatch.StartNew();
+        using var command = ChildProcess.Start(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", id, peerUrl, "--name", joiner.Name]);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
+        while (!command.HasExited && await poll.WaitForNextTickAsync())
+        {
+            clock.Elapsed.Should().BeLessThan(Patience, command.Output + command.Errors);
+            if (joiner.WasStarted)
+                joiner.SnapshotsReceived().Should().BeLessThan(2, joiner.Process.Errors);
+            else if (command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE", StringComparison.Ordinal))
+                joiner.Start();
+        }
+
+        await command.WaitForExitAsync(Patience);
+        command.ExitCode.Should().Be(0, command.Output + command.Errors);
+        joiner.SnapshotsReceived().Should().Be(1, joiner.Process.Errors);
+        cluster.Retire(old);
+        return clock.Elapsed;
+    }
+
+    /// <summary>Since the member's last start.</summary>
+    public static int SnapshotsReceived(this ServerProcess member) => member.Process.Errors.AsSpan().Count("receiving database snapshot");
+}
