@@ -217,7 +217,8 @@ public sealed class AnswerBudget
                 continue;
             if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
             {
-                othersWait = true;
+                // No reader gives way to the call of a slow connection, so nobody queues behind it either.
+                othersWait = othersWait || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));
                 continue;
             }
 
@@ -251,6 +252,7 @@ public sealed class AnswerBudget
                 answer.GiveUp();
             }
 
+            Admit();
             LookAgain();
         }
 
@@ -265,7 +267,7 @@ public sealed class AnswerBudget
     private List<HeldAnswer> ToEnd()
     {
         var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
-        var slow = _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience).ToList();
+        var slow = SlowAnswers().ToList();
         var slowConnections = slow.Select(static answer => answer.Holder.Connection).ToHashSet();
         var wanted = _waiting.Where(waiter => _time.GetElapsedTime(waiter.Since) >= Patience && !slowConnections.Contains(waiter.Holder.Connection))
             .DistinctBy(static waiter => waiter.Holder.Connection).Sum(waiter => Counted(waiter.Bytes));
@@ -275,6 +277,8 @@ public sealed class AnswerBudget
             ended.Add(order[i]);
         return ended;
     }
+
+    private IEnumerable<HeldAnswer> SlowAnswers() => _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience);
 
     private sealed class Waiter
     {

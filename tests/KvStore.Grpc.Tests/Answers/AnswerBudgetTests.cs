@@ -154,6 +154,17 @@ public sealed class AnswerBudgetTests
     }
 
     [Fact]
+    public void WaitingCall_OfASlowReader_HoldsNobodyUp()
+    {
+        var slow = Hold(70, "slow");
+        Hold(2, "busy");
+        _ = WaitAsync(70, "slow");
+        _ = WaitAsync(5, "busy");
+        ReadSlowly(seconds: 3, slow);
+        (_budget.Waiting, slow.IsGivenUp, _budget.HeldBytes).Should().Be((1, false, 77));
+    }
+
+    [Fact]
     public void Reader_WithinItsAllowedTime_IsNotSlow()
     {
         var steady = Hold(70, "steady");
