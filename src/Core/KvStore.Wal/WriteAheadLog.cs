@@ -279,15 +279,16 @@ public sealed class WriteAheadLog : IDisposable
     /// Removes the segments that contain only entries up to an index, which must be before the first entry. Syncs first, because the
     /// mark that replaces these segments must be durable before they are removed.
     /// </summary>
-    public void RemovePrefix(LogIndex upTo)
+    /// <returns>The number of removed segments.</returns>
+    public int RemovePrefix(LogIndex upTo, int segmentsMax = int.MaxValue)
     {
         Check.That(upTo < FirstIndex, "only entries before the start of the log are removed");
         Sync();
         var count = 0;
-        while (count + 1 < _segments.Count && _segments[count + 1].Name.FirstIndex <= upTo.Next)
+        while (count < segmentsMax && count + 1 < _segments.Count && _segments[count + 1].Name.FirstIndex <= upTo.Next)
             count++;
         if (count == 0)
-            return;
+            return 0;
         _failed = true;
         for (var i = 0; i < count; i++)
             _directory.Remove(_segments[i].Name);
@@ -296,6 +297,7 @@ public sealed class WriteAheadLog : IDisposable
         _segments.RemoveRange(0, count);
         CountBytes();
         _trace.Emit(new TraceEvent(TraceKind.WalPrefixRemoved, upTo.Value, (ulong)count));
+        return count;
     }
 
     /// <summary>

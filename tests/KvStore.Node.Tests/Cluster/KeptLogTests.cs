@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Primitives;
 using KvStore.Protocol.Etcd;
+using KvStore.Simulation;
 using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
@@ -32,6 +33,7 @@ public sealed class KeptLogTests
     [InlineData("restarted", "is killed", null)]
     [InlineData("restarted", "stays", 5UL)]
     [InlineData("restarted", "hands over", 5UL)]
+    [InlineData("restarted", "hands over to a busy member", 5UL)]
     [InlineData("added", "stays", null)]
     [InlineData("added", "hands over", null)]
     [InlineData("replaced", "stays", null)]
@@ -56,6 +58,14 @@ public sealed class KeptLogTests
             leader.Kill();
         if (leaderThen == "hands over")
             _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+        if (leaderThen == "hands over to a busy member")
+        {
+            // The votes and the next tick reach it in one batch.
+            var campaigns = Count(other, TraceKind.BecameCandidate);
+            leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id)));
+            _cluster.Until(() => Count(other, TraceKind.BecameCandidate) > campaigns, "the campaign");
+            other.Process.Hang(3 * TestMember.TickInterval, "consensus");
+        }
 
         UntilCaughtUp(late);
         Count(late, TraceKind.SnapshotReceiveStarted).Should().Be(1);
@@ -97,6 +107,7 @@ public sealed class KeptLogTests
         LargestLogWithin(_longerThanASnapshot, leader, other).Should().BeInRange(Keys * ValueBytes, (Keys * ValueBytes * 3 / 2) + ShortLogBytesMax);
         LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeLessThan(ShortLogBytesMax);
         leader.Traced.Should().ContainSingle(static traced => traced.Kind == TraceKind.WalGivenUp).Which.Detail.Should().Contain("snapshot is smaller");
+        leader.Traced.Where(static traced => traced.Kind == TraceKind.WalPrefixRemoved).Max(static traced => traced.B).Should().Be(4, "syncs go on meanwhile");
     }
 
     /// <summary>The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300 KB more.</summary>
@@ -139,28 +150,58 @@ public sealed class KeptLogTests
         LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeInRange(170 * ValueBytes, (200 * ValueBytes) + ShortLogBytesMax);
     }
 
-    [Fact]
-    public void DamageInTheKeptLog_CostsASnapshot_AndNoMember()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DamageInTheKeptLog_CostsASnapshot_AndNoMember(bool isUnreadable)
     {
         var (leader, _, late) = Begin();
         late.Kill();
         _cluster.Run(_shorterThanASnapshot);
-        leader.Disk.FlipBit("data/member/wal/" + leader.Disk.List("data/member/wal")[5], 1000, 0);
+        var name = leader.Disk.List("data/member/wal")[5];
+        if (isUnreadable)
+            leader.Disk.Faults = (call, path) => call == DiskCall.Read && path.EndsWith(name, StringComparison.Ordinal) ? DiskFault.FailIo : DiskFault.None;
+        else
+            leader.Disk.FlipBit("data/member/wal/" + name, 1000, 0);
         late.Start();
 
         UntilCaughtUp(late);
         (leader.Status.IsLeader, leader.IsAlive, Count(late, TraceKind.SnapshotReceiveStarted)).Should().Be((true, true, 1));
-        leader.Traced.Should().Contain(static traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains("damaged"));
+        leader.Traced.Should().Contain(traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains(isUnreadable ? name : "damaged"));
     }
 
-    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null)
+    /// <summary>The received store is empty, so it needs the whole log.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void RepairedStore_IsTakenOnlyIfTheKeptLogCanBeRead(bool isDamaged)
+    {
+        var leader = Found(entries: 1000);
+        while (_writes < Keys)
+            _cluster.AwaitOk(leader, Put(leader));
+        leader.Kill();
+        if (isDamaged)
+            leader.Disk.FlipBit("data/member/wal/" + leader.Disk.List("data/member/wal")[5], 1000, 0);
+        var options = new NodeOptions { DataDirectory = "data" };
+        var repair = new StoreRepair(new MemberId(9));
+        repair.OnReceived(StoreCatalog.Open(leader.Disk, leader.Stores, options.StoreDirectory).Begin());
+
+        (repair.Finish(leader.Disk, leader.Stores, options) is null).Should().Be(isDamaged);
+    }
+
+    private TestMember Found(ulong? entries)
     {
         _cluster = TestCluster.Found(3, seed: 1, options => options with
         {
             CatchUpBytes = UsualBytes, CatchUpEntries = entries, CompactLogEvery = 5, FlushAfterBytes = SegmentBytes, LogChunkEntriesMax = 4,
             LoadedLogBytesMax = 20_000, SnapshotChunkBytes = 8_000, Wal = options.Wal with { LoadedBytesMax = 20_000 },
         });
-        var leader = _cluster.Leader();
+        return _cluster.Leader();
+    }
+
+    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null)
+    {
+        var leader = Found(entries);
         while (_writes < Keys)
             _cluster.AwaitOk(leader, Put(leader));
         WriteOn();

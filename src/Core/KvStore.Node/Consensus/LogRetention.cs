@@ -26,6 +26,7 @@ internal sealed class LogRetention
     // On a leader: the first entries that members lack, if they answer and if they are away.
     private LogIndex? _forPresent;
     private LogIndex? _forAbsent;
+    private Term _electedIn;
     private LogIndex _flushed;
     private long _storeFileBytes;
     private Instant _now;
@@ -42,9 +43,13 @@ internal sealed class LogRetention
 
     private LogIndex? NeededFrom => _raft.NeededFrom == LogIndex.Zero ? null : _raft.NeededFrom;
 
+    /// <summary>False until <see cref="OnElected"/>, which comes only after the batch with the last vote.</summary>
+    private bool Leads => _raft.Role == RaftRole.Leader && _raft.Term == _electedIn;
+
     /// <summary>A new leader does not know which member its predecessor kept the log for, so it assumes that for each.</summary>
     public void OnElected()
     {
+        _electedIn = _raft.Term;
         _catchingUp.Clear();
         if (NeededFrom is not null || _options.CatchUpEntries is null)
         {
@@ -100,7 +105,7 @@ internal sealed class LogRetention
     private void Survey()
     {
         (_forPresent, _forAbsent) = (null, null);
-        if (_raft.Role != RaftRole.Leader)
+        if (!Leads)
             return;
         foreach (var peer in Peers())
         {
@@ -130,7 +135,7 @@ internal sealed class LogRetention
     private void Trim()
     {
         _trimDue = null;
-        var (needed, wanted) = _raft.Role == RaftRole.Leader ? (_forPresent, _forAbsent) : (NeededFrom, null);
+        var (needed, wanted) = Leads ? (_forPresent, _forAbsent) : (NeededFrom, null);
         _log.Post(new LogMessage.Trim
         {
             // The news of a flush may overtake that of its entries.

@@ -17,6 +17,9 @@ internal sealed class LogLane(
     WriteAheadLog log, LogTrimmer trimmer, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter, FirstPromise first)
     : ILaneHandler<LogMessage>
 {
+    /// <summary>All members remove a long log at the same time, and no write is synced meanwhile.</summary>
+    private const int RemovalsPerBatch = 4;
+
     private readonly WriteAheadLog _log = log;
     private readonly PeerSender _sender = sender;
     private readonly Outbox<ConsensusMessage> _consensus = consensus;
@@ -25,7 +28,7 @@ internal sealed class LogLane(
     private bool _isTrimmed;
     private volatile bool _rests = true;
 
-    /// <summary>True if no message waits for another lane, so ticks can skip this lane. Any thread.</summary>
+    /// <summary>True if no message waits for another lane and no segment for its removal, so ticks can skip this lane. Any thread.</summary>
     public bool Rests => _rests;
 
     public bool PostsLast => true;
@@ -64,10 +67,9 @@ internal sealed class LogLane(
         Release();
         // Remove the prefix only after the sync: the mark that replaces it must be durable (N-1).
         if (_isTrimmed)
-            _log.RemovePrefix(_log.FirstIndex.Previous);
-        _isTrimmed = false;
+            _isTrimmed = _log.RemovePrefix(_log.FirstIndex.Previous, RemovalsPerBatch) == RemovalsPerBatch;
         _consensus.Flush();
-        _rests = _consensus.Waiting == 0;
+        _rests = _consensus.Waiting == 0 && !_isTrimmed;
         meter.EndBatch();
     }
 
@@ -103,7 +105,7 @@ internal sealed class LogLane(
             _log.ReadSome(from, last, bytesMax, read);
             return [.. read];
         }
-        catch (StorageException damage) when (damage.Failure is StorageFailure.Corrupt or StorageFailure.NotFound && from + (ulong)read.Count <= _log.Mark)
+        catch (StorageException damage) when (from + (ulong)read.Count <= _log.Mark)
         {
             trimmer.OnDamage(damage);
             OnTrimmed(isLong: false);

@@ -12,6 +12,8 @@ namespace KvStore.Node;
 /// <remarks>The Background lane sets the stage; any thread reads it. After a crash, the next start removes the received store.</remarks>
 public sealed class StoreRepair(MemberId source)
 {
+    private const long ReadBytes = 1 << 20;
+
     private volatile RepairStage _stage;
     private string _path = "";
 
@@ -32,7 +34,7 @@ public sealed class StoreRepair(MemberId source)
         (LogIndex Index, Term Term) last;
         using (var store = stores.Open(_path))
             last = MetaRecords.ReadConsistent(store);
-        if (last.Index.Next < log.FirstIndex)
+        if (last.Index.Next < log.FirstIndex || !CanRead(log, last.Index.Next))
             return null;
         var catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
         var old = catalog.Current;
@@ -44,6 +46,25 @@ public sealed class StoreRepair(MemberId source)
     {
         _path = path;
         Stage = RepairStage.Received;
+    }
+
+    /// <summary>Opening the log has checked only the entries after its mark. The start must not be the first to find damage in earlier ones.</summary>
+    private static bool CanRead(WriteAheadLog log, LogIndex from)
+    {
+        try
+        {
+            for (var entries = new List<LogEntry>(); from <= log.Mark; from += (ulong)entries.Count)
+            {
+                entries.Clear();
+                log.ReadSome(from, log.Mark, ReadBytes, entries);
+            }
+
+            return true;
+        }
+        catch (StorageException)
+        {
+            return false;
+        }
     }
 }
 
