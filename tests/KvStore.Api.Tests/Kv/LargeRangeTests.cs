@@ -12,6 +12,7 @@ public sealed class LargeRangeTests : IAsyncLifetime
 {
     private const int Keys = 100;
     private const int PieceBytes = 64 << 10;
+    private const int BuiltBytesMax = 2_500_000;
 
     private static readonly RangeRequest _list = new() { Key = Bytes("k"), RangeEnd = Bytes("l") };
 
@@ -22,7 +23,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        var options = new ApiOptions { Time = _time, SweepInterval = Timeout.InfiniteTimeSpan, Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes } };
+        var options = new ApiOptions
+        {
+            Time = _time, SweepInterval = Timeout.InfiniteTimeSpan, ResponseBytesMax = BuiltBytesMax, Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes },
+        };
         var calls = new PendingCalls(options);
         (_budget, _node) = (new AnswerBudget(1 << 20, _time), new SingleNode(calls));
         _host = await ApiHost.ServeAsync(_node, calls, options, answers: _budget);
@@ -123,6 +127,38 @@ public sealed class LargeRangeTests : IAsyncLifetime
 
         (await other).Kvs.Should().HaveCount(Keys);
         (await frozen.FinishAsync()).Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Range_ThatWaitsForMemory_OutlastsAPhysicalCompaction()
+    {
+        using var sorted = await PausedCall.BeginAsync(_host, "KV/Range", new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend });
+        using var first = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        using var second = await PausedCall.BeginAsync(_host, "KV/Range", _list);
+        var waiting = _host.CallAsync<RangeResponse>("KV/Range", _list);
+        await MemoryTrail.UntilAsync(() => _budget.Waiting == 1);
+
+        var revision = await WriteAllAsync('b');
+        var compaction = CompactAsync(revision, physical: true);
+        await MemoryTrail.UntilAsync(() => CompactedRevision() > 0);
+        await RunUntilAsync(() => waiting.IsCompleted, secondsMax: 6);
+
+        (await waiting).Header.Revision.Should().Be(revision);
+        await RunUntilAsync(() => compaction.IsCompleted, secondsMax: 30);
+    }
+
+    [Fact]
+    public async Task Range_ThatCannotBeBuilt_WaitsForNoMemory()
+    {
+        var sorted = new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend };
+        using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", sorted);
+        await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", new string('v', BuiltBytesMax - (Keys * 20_000))));
+
+        var refusal = _host.RefusalAsync("KV/Range", sorted);
+        await MemoryTrail.UntilAsync(() => refusal.IsCompleted || _budget.Waiting == 1);
+
+        _budget.Waiting.Should().Be(0);
+        (await refusal).Should().StartWith("ResourceExhausted");
     }
 
     [Fact]

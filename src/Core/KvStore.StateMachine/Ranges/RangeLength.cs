@@ -25,6 +25,9 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
     public static long BytesToBuild(MvccReader reader, in RangeFields range) =>
         RangeEvaluator.IsSorted(range) ? RangeSort.BytesAtMost(reader, range) : Of(reader, range).Bytes;
 
+    /// <summary>With a smaller limit, <see cref="RangeEvaluator.Evaluate"/> finds the range too large.</summary>
+    public static long BytesAtLeast(MvccReader reader, in RangeFields range) => RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;
+
     /// <summary>Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does not move.</summary>
     internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
     {

@@ -79,7 +79,7 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         }
     }
 
-    private async ValueTask<Read> BeginPiecesAsync(GrpcCall call, ReadOnlyMemory<byte> request)
+    private async ValueTask<Read> BeginPiecesAsync(GrpcCall call, ReadOnlyMemory<byte> request, int heldBytes = 0)
     {
         var first = node.OpenView();
         RangePieces? pieces = null;
@@ -100,8 +100,18 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         var (head, pieceBytes) = (headers.Encoded(pieces!.HeaderRevision), options.Memory.PieceBytes);
         if (head.Length + pieces.BytesLeft > MessageBytesMax)
             return new Read(TooLarge(head.Length + pieces.BytesLeft, MessageBytesMax));
-        if (await HoldAsync(call, Math.Min(pieces.BytesLeft, Math.Max(pieceBytes, pieces.PairBytesMax))).ConfigureAwait(false) is { } refused)
-            return new Read(refused);
+        var bytesMax = Math.Max(pieceBytes, pieces.PairBytesMax);
+        if (bytesMax > heldBytes)
+            call.DropAnswer();
+        if (!call.CanHoldAnswer(Math.Min(pieces.BytesLeft, bytesMax)))
+        {
+            // A compaction during the wait could end the view, so the range begins again afterwards.
+            view.Dispose();
+            return await HoldAsync(call, bytesMax).ConfigureAwait(false) is { } refused
+                ? new Read(refused)
+                : await BeginPiecesAsync(call, request, bytesMax).ConfigureAwait(false);
+        }
+
         var range = new LargeRange(pieces, Bodies, pieceBytes, piece => ReadInTurnAsync(call, () => view.Next(piece, pieceBytes))) { Head = head };
         return new Read(await range.BeginAsync().ConfigureAwait(false)) { Answer = range, Revision = pieces.HeaderRevision };
     }
@@ -111,7 +121,8 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     {
         // The JSON gateway needs several copies.
         var bytesMax = Math.Min(options.ResponseBytesMax, options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2));
-        for (var bytes = 0; bytes < bytesMax; call.DropAnswer())
+        var mayFit = kind != ReadKind.Range || BytesAtLeast(request.Span) <= bytesMax;
+        for (var bytes = 0; mayFit && bytes < bytesMax; call.DropAnswer())
         {
             bytes = (int)Math.Min(Math.Max(BytesToBuild(kind, request.Span) / 8 * 9, 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes)), bytesMax);
             if (await HoldAsync(call, bytes).ConfigureAwait(false) is { } refused)
@@ -124,6 +135,13 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         }
 
         return new Read(bytesMax < options.ResponseBytesMax ? KvStoreErrors.ResponseBeyondMemory : TooLarge(BytesToBuild(kind, request.Span), bytesMax));
+    }
+
+    /// <summary>Slow readers must not give way to a range that is then refused.</summary>
+    private long BytesAtLeast(ReadOnlySpan<byte> request)
+    {
+        using var view = node.OpenView();
+        return RangeFields.TryRead(request, out var range) ? RangeLength.BytesAtLeast(view, range) : 0;
     }
 
     private long BytesToBuild(ReadKind kind, ReadOnlySpan<byte> request)
