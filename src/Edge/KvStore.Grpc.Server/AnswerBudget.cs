@@ -10,7 +10,7 @@ namespace KvStore.Grpc.Server;
 /// An answer that does not fit waits. Three rules keep a slow client from making others fail (ADR 0063):
 /// 1. A connection gets no more while it holds as much as is free, so it waits for its own answers and leaves room for others.
 /// 2. A connection that holds nothing passes the queue if its answer fits.
-/// 3. If a call of another connection still has to wait for <see cref="Patience"/>, slow answers are ended until it fits.
+/// 3. If a call of another connection still has to wait for about a second, slow answers are ended until it fits.
 /// </remarks>
 public sealed class AnswerBudget
 {
@@ -18,6 +18,9 @@ public sealed class AnswerBudget
     private const int HeapShare = 4;
 
     private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(1);
+
+    /// <summary>With the next look and the two seconds of <see cref="UnreadAnswer"/>, a call still has time within the five seconds that etcdctl waits.</summary>
+    private static readonly TimeSpan _waitForSlow = _lookAfter / 2;
 
     private readonly Lock _lock = new();
     private readonly TimeProvider _time;
@@ -42,10 +45,7 @@ public sealed class AnswerBudget
     /// </summary>
     public static TimeSpan StallMax { get; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>
-    /// An answer that has waited so long for its client is slow, and a call waits so long for slow answers. With the two seconds of
-    /// <see cref="UnreadAnswer"/>, that is below the five seconds that etcdctl waits.
-    /// </summary>
+    /// <summary>An answer that has waited so long for its client is slow.</summary>
     public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(2);
 
     /// <summary>Called when a call has waited in vain. Must be quick.</summary>
@@ -269,7 +269,7 @@ public sealed class AnswerBudget
         var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
         var slow = SlowAnswers().ToList();
         var slowConnections = slow.Select(static answer => answer.Holder.Connection).ToHashSet();
-        var wanted = _waiting.Where(waiter => _time.GetElapsedTime(waiter.Since) >= Patience && !slowConnections.Contains(waiter.Holder.Connection))
+        var wanted = _waiting.Where(waiter => _time.GetElapsedTime(waiter.Since) >= _waitForSlow && !slowConnections.Contains(waiter.Holder.Connection))
             .DistinctBy(static waiter => waiter.Holder.Connection).Sum(waiter => Counted(waiter.Bytes));
         var free = _bytesMax - _heldBytes + ended.Sum(static answer => answer.Bytes);
         var order = slow.Except(ended).OrderByDescending(static answer => (answer.Bytes, answer.Stall >= Patience, -answer.Lag)).ToList();

@@ -135,7 +135,6 @@ public sealed class AnswerBudgetTests
         _budget.HeldBytes.Should().Be(90);
 
         var waiting = WaitAsync(30, "new");
-        ReadSlowly(seconds: 1, oldest, older, youngest);
         _budget.Waiting.Should().Be(1);
         ReadSlowly(seconds: 1, oldest, older, youngest);
 
