@@ -489,11 +489,12 @@ public sealed class RaftCore
     private bool LeaderIsAlive() => Options.CheckQuorum && !Leader.IsNone && ElectionElapsed < Options.ElectionTicksMin;
 
     // A member with a higher term that cannot win an election would otherwise ignore the leader for ever. The answer carries the
-    // higher term, so the leader steps down and the next leader can include the member (R7).
+    // higher term, so the leader steps down and the next leader can include the member (R7). A candidate learns the term, too: the
+    // only member that can win might otherwise stay behind a voter that does not know it and never asks it.
     private void AnswerEarlierTerm(in RaftMessage message)
     {
-        if (message.Kind == RaftMessageKind.PreVote)
-            Send(To(message.From, RaftMessageKind.PreVoteResponse) with { Reject = true });
+        if (message.Kind is RaftMessageKind.PreVote or RaftMessageKind.Vote)
+            Send(To(message.From, message.Kind == RaftMessageKind.PreVote ? RaftMessageKind.PreVoteResponse : RaftMessageKind.VoteResponse) with { Reject = true });
         else if (MessageRules.IsOfLeader(message.Kind))
             Send(To(message.From, RaftMessageKind.AppendResponse));
     }

@@ -41,7 +41,9 @@ public readonly record struct RaftMessage
     public bool IsFull { get; init; }
 
     /// <summary>True if the message may be sent only after the state that it reports is on disk.</summary>
-    public bool PromisesDurability => Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse;
+    /// <remarks>A rejected pre-vote spreads the sender's term. From a candidate whose disk hangs, it would only end the others' election.</remarks>
+    public bool PromisesDurability => Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse
+        || (Kind == RaftMessageKind.PreVoteResponse && Reject);
 
     /// <summary>True if the message is small and urgent enough for the control channel. Commit is not, because it must not overtake its entries.</summary>
     public bool IsControl => Kind is not (RaftMessageKind.Append or RaftMessageKind.Commit or RaftMessageKind.AppendResponse or RaftMessageKind.Propose);
