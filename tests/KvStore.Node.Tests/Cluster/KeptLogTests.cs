@@ -34,12 +34,13 @@ public sealed class KeptLogTests
     [InlineData("restarted", "stays", 5UL)]
     [InlineData("restarted", "hands over", 5UL)]
     [InlineData("restarted", "hands over to a busy member", 5UL)]
+    [InlineData("restarted", "restarts with the other", 5UL, 1_000UL)]
     [InlineData("added", "stays", null)]
     [InlineData("added", "hands over", null)]
     [InlineData("replaced", "stays", null)]
-    public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(string how, string leaderThen, ulong? entries)
+    public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(string how, string leaderThen, ulong? entries, ulong compactLogEvery = 5)
     {
-        var (leader, other, late) = Begin(entries);
+        var (leader, other, late) = Begin(entries, compactLogEvery);
         if (how != "added")
             late.Kill();
         if (how == "restarted")
@@ -56,6 +57,15 @@ public sealed class KeptLogTests
         _cluster.Until(() => Count(late, TraceKind.SnapshotInstalled) > 0, "the snapshot");
         if (leaderThen == "is killed")
             leader.Kill();
+        if (leaderThen == "restarts with the other")
+        {
+            foreach (var member in (TestMember[])[leader, other])
+            {
+                member.Kill();
+                member.Start();
+            }
+        }
+
         if (leaderThen == "hands over")
             _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
         if (leaderThen == "hands over to a busy member")
@@ -189,19 +199,19 @@ public sealed class KeptLogTests
         (repair.Finish(leader.Disk, leader.Stores, options) is null).Should().Be(isDamaged);
     }
 
-    private TestMember Found(ulong? entries)
+    private TestMember Found(ulong? entries, ulong compactLogEvery = 5)
     {
         _cluster = TestCluster.Found(3, seed: 1, options => options with
         {
-            CatchUpBytes = UsualBytes, CatchUpEntries = entries, CompactLogEvery = 5, FlushAfterBytes = SegmentBytes, LogChunkEntriesMax = 4,
+            CatchUpBytes = UsualBytes, CatchUpEntries = entries, CompactLogEvery = compactLogEvery, FlushAfterBytes = SegmentBytes, LogChunkEntriesMax = 4,
             LoadedLogBytesMax = 20_000, SnapshotChunkBytes = 8_000, Wal = options.Wal with { LoadedBytesMax = 20_000 },
         });
         return _cluster.Leader();
     }
 
-    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null)
+    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null, ulong compactLogEvery = 5)
     {
-        var leader = Found(entries);
+        var leader = Found(entries, compactLogEvery);
         while (_writes < Keys)
             _cluster.AwaitOk(leader, Put(leader));
         WriteOn();

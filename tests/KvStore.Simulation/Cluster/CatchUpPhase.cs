@@ -19,7 +19,8 @@ internal sealed class CatchUpPhase(NodeRun run)
 
     private static readonly TimeSpan _writePause = TimeSpan.FromMilliseconds(200);
 
-    private long _writtenBytes;
+    // In the leader's log, for the member that is away.
+    private long _neededBytes;
     private bool _isOver;
 
     private SimulatedWorld World => run.World;
@@ -36,6 +37,7 @@ internal sealed class CatchUpPhase(NodeRun run)
         var late = followers[World.Chance.Below(followers.Count)];
         var (begun, installed) = (late.SnapshotsBegun, late.SnapshotsInstalled);
         var absence = World.Between(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(15));
+        _neededBytes = SegmentBytesFrom(run.Leader!, late.Node!.Status.LastIndex.Next);
         late.Kill(absence);
         WriteOn();
         run.Must(() => late.IsUp, "a member does not start after a long absence");
@@ -59,9 +61,20 @@ internal sealed class CatchUpPhase(NodeRun run)
             World.Sometimes("a member had to catch up from the log");
     }
 
-    /// <summary>The oldest segment that is needed may have other entries, too.</summary>
-    private bool IsLogKept(KvNode leader) => run.Options is { CatchUpEntries: null } options
-        && _writtenBytes + Math.Max(options.Wal.SegmentBytes, options.CommandBytesMax) <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
+    private bool IsLogKept(KvNode leader) => run.Options is { CatchUpEntries: null } options && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
+
+    /// <summary>These segments have other entries, too, also overwritten ones. The name of a segment ends with its first index.</summary>
+    private long SegmentBytesFrom(NodeMember member, LogIndex first)
+    {
+        var (disk, folder) = (member.Disk.CopyOfDurable(), run.Options.WalDirectory);
+        var names = disk.List(folder).Where(static name => name.EndsWith(".wal", StringComparison.Ordinal)).Order(StringComparer.Ordinal).ToList();
+        var earlier = names.Skip(1).TakeWhile(name => Convert.ToUInt64(name[^20..^4], 16) <= first.Value).Count();
+        return names.Skip(earlier).Sum(name =>
+        {
+            using var segment = disk.Open(Path.Combine(folder, name));
+            return Math.Max(segment.Length, run.Options.Wal.SegmentBytes);
+        });
+    }
 
     private bool HasCaughtUp(NodeMember late) => late.IsUp && run.Leader?.Node!.Status.LastIndex <= late.Node!.Status.AppliedIndex;
 
@@ -83,7 +96,7 @@ internal sealed class CatchUpPhase(NodeRun run)
             return;
         var (request, value) = (AnyRequest(), new byte[ValueBytes]);
         World.Chance.Fill(value);
-        _writtenBytes += PutBytesOnDisk;
+        _neededBytes += PutBytesOnDisk;
         leader.Process!.Run(() => leader.Node!.TryPropose(request, ClientCalls.Put(request, NodeClients.Keys, value)));
     });
 

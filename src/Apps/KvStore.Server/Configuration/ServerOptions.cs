@@ -41,7 +41,7 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>Null: the node's default.</summary>
     public required ulong? SnapshotCount { get; init; }
 
-    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = Limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store. The value shown is etcd's. By default, KvStore keeps the entries that a member lacks while they are smaller than a snapshot. Either way, the log leaves half of the spare disk space free.");
+    public static readonly ServerFlag<ulong> SnapshotCatchupEntriesFlag = Limits.Uint("snapshot-catchup-entries", "5000", "How many applied log entries to keep for members that were away. A member that misses more gets the whole store, and then all later entries. The value shown is etcd's. By default, KvStore keeps the entries that a member lacks while they are smaller than a snapshot. Either way, the log leaves half of the spare disk space free.");
     /// <summary>Null: the node's default limits apply.</summary>
     public required ulong? SnapshotCatchUpEntries { get; init; }
 

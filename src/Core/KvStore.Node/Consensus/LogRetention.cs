@@ -37,7 +37,7 @@ internal sealed class LogRetention
         (_options, _raft, _self, _store, _log) = (options, raft, self, store, log);
         _storeFileBytes = store.Current.Store.Sizes.TotalBytes;
         // Until a leader says otherwise, the log may have been kept for somebody.
-        if (options.CatchUpEntries is not { } entries || IsWorthCutting(FirstOfLast(entries)))
+        if (options.CatchUpEntries is not { } entries || FirstOfLast(entries) > raft.FirstIndex)
             raft.NeededFrom = raft.FirstIndex;
     }
 
