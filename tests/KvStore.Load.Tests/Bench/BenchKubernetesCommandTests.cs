@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -86,6 +87,36 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var deleted = await CtlAsync("del", key, "-w", "json");
         (run.ExitCode, run.Errors).Should().Be((3, $"Error: {error}\n"));
         RevisionOf(deleted).Should().Be(RevisionOf(put) + 1);
+    }
+
+    [Fact]
+    public async Task Endpoints_OfTwoClusters_AreRefused()
+    {
+        var answer = new RangeResponse { Header = new ResponseHeader { ClusterId = 0xabc } }.ToByteArray();
+        await using var other = new FaultyStore(member.Endpoint) { OnCall = (method, _) => Task.FromResult(method == "Range" ? answer : null) };
+        await other.StartAsync();
+
+        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. Short], limit: Patience);
+
+        run.ExitCode.Should().Be(3);
+        run.Errors.Should().Match("Error: the endpoints belong to different clusters, * and abc; give the members of one cluster\n");
+    }
+
+    [Fact]
+    public async Task Fill_BeyondTheQuota_SaysHowToGoOn()
+    {
+        await using var store = new FaultyStore(member.Endpoint)
+        {
+            OnCall = static (method, _) =>
+                method == "Txn" ? throw new GrpcException(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded") : Task.FromResult<byte[]?>(null),
+        };
+        await store.StartAsync();
+
+        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(store.Endpoint), .. Short], limit: Patience);
+
+        run.ExitCode.Should().Be(1);
+        run.Errors.Should().Match("Error: etcdserver: mvcc: database space exceeded; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the * kB of this size\n");
+        await ShouldBeEmptyAsync();
     }
 
     [Theory]

@@ -40,6 +40,16 @@ public sealed class KubernetesRun
 
     private IEnumerable<ResourceWatch> Watches => _servers.SelectMany(static server => server.Watches);
 
+    /// <summary>The different IDs that the endpoints report. An endpoint that does not answer is left out, because the run reports it.</summary>
+    public async Task<ulong[]> ClusterIdsAsync(CancellationToken cancellationToken)
+    {
+        var request = new RangeRequest { Key = ByteString.CopyFromUtf8(_plan.Prefix), Serializable = true };
+        var options = _plan.Options with { Timeout = TimeSpan.FromSeconds(5) };
+        var answers = _plan.Channels.Select(channel => channel.UnaryAsync(RangeWorkload.Path, request, RangeResponse.Parser, options, cancellationToken)).ToList();
+        await ((Task)Task.WhenAll(answers)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return [.. answers.Where(static answer => answer.IsCompletedSuccessfully).Select(static answer => answer.Result.Header.ClusterId).Distinct()];
+    }
+
     /// <summary>Whether keys with the run's prefix exist. The run would overwrite and delete them.</summary>
     public Task<bool> PrefixHasKeysAsync(CancellationToken cancellationToken) =>
         HasKeysAsync(ByteString.CopyFromUtf8(_plan.Prefix), KeySpace.EndOf(_plan.Prefix), cancellationToken);

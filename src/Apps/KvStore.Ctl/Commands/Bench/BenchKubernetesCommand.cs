@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using KvStore.Grpc;
 using KvStore.Load;
+using KvStore.Protocol;
 using static System.FormattableString;
 
 namespace KvStore.Ctl;
@@ -39,12 +40,18 @@ internal static class BenchKubernetesCommand
         using var calling = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
         using var listing = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
         var run = new KubernetesRun(plan with { Channels = calling.Channels, ListChannels = listing.Channels, Options = calling.Options });
+        await RefuseSeveralClustersAsync(call, run).ConfigureAwait(false);
         await RefuseKeysAsync(call, run).ConfigureAwait(false);
         KubernetesResult result;
         bool isClean;
         try
         {
             result = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressOf(run)).ConfigureAwait(false);
+        }
+        catch (GrpcException full) when (full.Status.Message == EtcdErrors.NoSpace.Text)
+        {
+            throw new CtlException(
+                ExitCode.Error, $"{full.Status.Message}; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the {Amounts.Bytes(plan.Model.StoredBytes)} of this size");
         }
         finally
         {
@@ -86,6 +93,12 @@ internal static class BenchKubernetesCommand
             ListChannels = [],
             Options = Grpc.Client.CallOptions.None,
         };
+    }
+
+    private static async Task RefuseSeveralClustersAsync(Invocation call, KubernetesRun run)
+    {
+        if (await run.ClusterIdsAsync(call.Stopping).ConfigureAwait(false) is [var one, var other, ..])
+            throw new CtlException(ExitCode.InvalidInput, Invariant($"the endpoints belong to different clusters, {one:x} and {other:x}; give the members of one cluster"));
     }
 
     private static async Task RefuseKeysAsync(Invocation call, KubernetesRun run)
