@@ -33,7 +33,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         await using var load = new TakeoverLoad(writer);
         await load.StartAsync();
 
-        var minority = seed % 5 == 4 ? [] : await MinorityAsync(cluster);
+        // The pause is measured in the guide's order. Five conversions at once would measure how the members share this machine.
+        var minority = seed % 5 == 4 && Megabytes == 0 ? [] : await MinorityAsync(cluster);
         await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
         await load.UntilMoreAsync();
         if (seed % 4 == 1 && minority is [var returning, ..])

@@ -61,13 +61,13 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         });
     }
 
-    /// <summary>The disks have room for a merge and a snapshot, and little more. Clients write as much as was free when the member went.</summary>
+    /// <summary>The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. Clients write as much as was free when the member went.</summary>
     [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task MemberDownForGood_DoesNotFillSmallDisks()
     {
         var storeBytes = Math.Max(StoreBytes / 8, 150 * Mega);
         foreach (var name in new[] { "m1", "m2", "m3" })
-            await MountAsync(_disks.Combine(name), (3 * storeBytes) + (450 * Mega));
+            await MountAsync(_disks.Combine(name), (3 * storeBytes) + (750 * Mega));
         using var cluster = await TlsCluster.StartAsync(3, name => [.. Flags(name, members: 3), "--data-dir", Path.Combine(_disks.Combine(name), "data")]);
         await UnderLoadAsync(cluster, storeBytes, async (followers, load) =>
         {
@@ -82,6 +82,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
             });
 
             output.WriteLine($"at least {least / Mega} MB were free");
+            least.Should().BeGreaterThan(2 * (64L << 20), "the log must always have room for further segments");
             string.Concat(cluster.Members.Select(static member => member.Process.Errors)).Should().Contain("not enough free disk space");
         });
     }

@@ -10,7 +10,8 @@ namespace KvStore.Server.Tests;
 /// <summary>
 /// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader is killed, a member is
 /// replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the most that `./build.sh bench kubernetes` finds.
-/// KVSTORE_KUBERNETES_MINUTES shortens the run and its periods.
+/// KVSTORE_KUBERNETES_MINUTES shortens the run and its periods. A quarter of the run must still hold several merges of the store, one for
+/// each 256 MB of writes, or the directories differ by chance.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -19,8 +20,8 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     /// <summary>Of five minutes each.</summary>
     private const int Periods = 12;
 
-    /// <summary>The peaks of two quarters differ by up to this factor, because merges, collections and lists meet by chance.</summary>
-    private const double PeakSpread = 1.15;
+    /// <summary>The means of two quarters differ by up to this factor, because each has another part of a cycle of merges and collections.</summary>
+    private const double Spread = 1.1;
 
     private static readonly string? Nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");
     private static readonly TimeSpan Duration =
@@ -60,7 +61,7 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             var term = await DisturbAsync(cluster, run);
             await UntilPeriodAsync(Periods / 2);
             var troubles = run.Troubles;
-            var (third, last) = (await PeaksUntilAsync(cluster, Periods * 3 / 4), await PeaksUntilAsync(cluster, Periods));
+            var (third, last) = (await MeansUntilAsync(cluster, Periods * 3 / 4), await MeansUntilAsync(cluster, Periods));
             var result = await load;
 
             Say($"99 % of {result.Writes.Count} writes took {result.Writes.Micros(99) / 1000:F0} ms, and of {result.Events.Count} events {result.Events.Micros(99) / 1000:F0} ms");
@@ -71,8 +72,8 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             await AssertSameHashAsync(cluster);
             foreach (var (before, after) in third.Zip(last))
             {
-                after.MemoryMegabytes.Should().BeLessThan(before.MemoryMegabytes * PeakSpread, $"the memory of {after.Name} does not grow");
-                after.DiskMegabytes.Should().BeLessThan(before.DiskMegabytes * PeakSpread, $"the data directory of {after.Name} does not grow");
+                after.MemoryMegabytes.Should().BeLessThan(before.MemoryMegabytes * Spread, $"the memory of {after.Name} does not grow");
+                after.DiskMegabytes.Should().BeLessThan(before.DiskMegabytes * Spread, $"the data directory of {after.Name} does not grow");
             }
         }
         finally
@@ -115,14 +116,20 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         return term;
     }
 
-    private async Task<Footprint[]> PeaksUntilAsync(TlsCluster cluster, int period)
+    private async Task<Footprint[]> MeansUntilAsync(TlsCluster cluster, int period)
     {
-        var peaks = cluster.Members.Select(member => Footprint.Of(cluster, member)).ToArray();
-        using var samples = new PeriodicTimer(TimeSpan.FromSeconds(1));
-        while (await samples.WaitForNextTickAsync() && _clock.Elapsed < Period * period)
-            peaks = [.. peaks.Zip(cluster.Members, (peak, member) => peak.Max(Footprint.Of(cluster, member)))];
-        Say("peaks: " + string.Join("; ", peaks.Select(static peak => $"{peak.Name} {peak.MemoryMegabytes:F0} MB of memory, {peak.DiskMegabytes:F0} MB on disk")));
-        return peaks;
+        var samples = new List<Footprint>();
+        using var seconds = new PeriodicTimer(TimeSpan.FromSeconds(1));
+        while (await seconds.WaitForNextTickAsync() && _clock.Elapsed < Period * period)
+            samples.AddRange(cluster.Members.Select(member => Footprint.Of(cluster, member)));
+        Footprint[] Each(Func<IEnumerable<double>, double> figure) =>
+        [
+            .. samples.GroupBy(static sample => sample.Name, (name, its) =>
+                new Footprint(name, figure(its.Select(static one => one.MemoryMegabytes)), figure(its.Select(static one => one.DiskMegabytes)))),
+        ];
+        Say($"means: {string.Join<Footprint>("; ", Each(Enumerable.Average))}");
+        Say($"peaks: {string.Join<Footprint>("; ", Each(Enumerable.Max))}");
+        return Each(Enumerable.Average);
     }
 
     private static async Task AssertSameHashAsync(TlsCluster cluster)
@@ -157,6 +164,6 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             // A member may delete a file while they are counted.
             new DirectoryInfo(cluster.Folder(member.Name)).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0) / 1e6);
 
-        public Footprint Max(Footprint other) => new(Name, Math.Max(MemoryMegabytes, other.MemoryMegabytes), Math.Max(DiskMegabytes, other.DiskMegabytes));
+        public override string ToString() => $"{Name} {MemoryMegabytes:F0} MB of memory, {DiskMegabytes:F0} MB on disk";
     }
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.Json.Nodes;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -53,6 +54,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         finally
         {
             Array.ForEach(meters, meter => output.WriteLine(meter.TakeReport()));
+            cluster.Members.ForEach(member => output.WriteLine($"{member.Name} logged: {Complaints(member)}"));
             cluster.AssertAllLive();
         }
 
@@ -60,6 +62,12 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     }
 
     private static async Task<ulong> TermAsync(GrpcChannel channel) => (await PutAsync(channel, "term", Bytes(""))).Header.RaftTerm;
+
+    private static string Complaints(ServerProcess member) => string.Join("; ",
+        from line in member.Process.Errors.Split('\n')
+        where line.StartsWith('{') && line.EndsWith('}') && !line.StartsWith("{\"level\":\"info\"", StringComparison.Ordinal)
+        group line by JsonNode.Parse(line)!["msg"]!.ToString() into same
+        select $"{same.Count()} times {same.Key}");
 
     private static string GroupOf(long key) => string.Create(CultureInfo.InvariantCulture, $"/registry/{key / KeysInGroup:D5}/");
 
@@ -69,7 +77,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         return await load;
     }
 
-    /// <summary>Returns the number of keys. Each has 100 bytes.</summary>
+    /// <summary>Returns the number of keys. Each has 100 bytes. They come as fast as they can, so a write may time out, and is then repeated.</summary>
     private static async Task<long> FillAsync(GrpcChannel[] channels, Func<bool> isFull)
     {
         var keys = 0L;
@@ -81,7 +89,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
                 var end = Interlocked.Add(ref keys, PutsAtOnce);
                 for (var key = end - PutsAtOnce; key < end; key++)
                     txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = Bytes(GroupOf(key) + key.ToString("D84", CultureInfo.InvariantCulture)) } });
-                await LargeEffectTests.TxnAsync(channels[writer % channels.Length], txn);
+                await EventuallyAsync(() => LargeEffectTests.TxnAsync(channels[writer % channels.Length], txn));
             }
         }));
         return keys;
