@@ -10,7 +10,7 @@ namespace KvStore.Server.Tests;
 /// <summary>
 /// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader is killed, a member is
 /// replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the most that `./build.sh bench kubernetes` finds.
-/// KVSTORE_KUBERNETES_MINUTES shortens the run and its periods. A quarter of the run must still hold several merges of the store, one for
+/// KVSTORE_KUBERNETES_MINUTES is the length of the run, which sets its periods. A quarter of the run must still hold several merges of the store, one for
 /// each 256 MB of writes, or the directories differ by chance.
 /// </summary>
 [Collection(nameof(WholeMachine))]

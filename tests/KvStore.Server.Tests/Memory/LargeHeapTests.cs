@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text.Json.Nodes;
 using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -54,7 +53,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         finally
         {
             Array.ForEach(meters, meter => output.WriteLine(meter.TakeReport()));
-            cluster.Members.ForEach(member => output.WriteLine($"{member.Name} logged: {Complaints(member)}"));
+            cluster.Members.ForEach(member => output.WriteLine($"{member.Name} logged:\n{Stalls(member)}"));
             cluster.AssertAllLive();
         }
 
@@ -63,11 +62,9 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
 
     private static async Task<ulong> TermAsync(GrpcChannel channel) => (await PutAsync(channel, "term", Bytes(""))).Header.RaftTerm;
 
-    private static string Complaints(ServerProcess member) => string.Join("; ",
-        from line in member.Process.Errors.Split('\n')
-        where line.StartsWith('{') && line.EndsWith('}') && !line.StartsWith("{\"level\":\"info\"", StringComparison.Ordinal)
-        group line by JsonNode.Parse(line)!["msg"]!.ToString() into same
-        select $"{same.Count()} times {same.Key}");
+    /// <summary>These lines say whether an election came from the disk, the store or the heap.</summary>
+    private static string Stalls(ServerProcess member) =>
+        string.Join('\n', member.Process.Errors.Split('\n').Where(static line => line.Contains("stalled") || line.Contains("lost leader")));
 
     private static string GroupOf(long key) => string.Create(CultureInfo.InvariantCulture, $"/registry/{key / KeysInGroup:D5}/");
 
