@@ -41,7 +41,7 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         try
         {
             var keys = await WhileMeasuringAsync(meters, FillAsync(channels, () => meters.Any(static meter => meter.Page?["kvstore_memory_keys_ratio"] >= 0.9)));
-            output.WriteLine($"{keys} keys in {mebibytes} MiB after {time.Elapsed}");
+            output.WriteLine($"{keys} keys in {mebibytes} MiB after {time.Elapsed}, in term {await TermAsync(channels[0])}");
             Array.ForEach(meters, meter => output.WriteLine(meter.TakeReport()));
 
             time.Restart();
