@@ -115,7 +115,7 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(store.Endpoint), .. Short], limit: Patience);
 
         run.ExitCode.Should().Be(1);
-        run.Errors.Should().Match("Error: etcdserver: mvcc: database space exceeded; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the * kB of this size\n");
+        run.Errors.Should().Match("Error: etcdserver: mvcc: database space exceeded; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the 1.1 MB of this size\n");
         await ShouldBeEmptyAsync();
     }
 
