@@ -11,14 +11,17 @@ namespace KvStore.Raft;
 /// </remarks>
 internal sealed class Precedence
 {
-    private RaftMessage? _question;
+    /// <summary>
+    /// For each lost leader. The second time is for a winner whose disk hangs. Without a limit, a member that can send requests but
+    /// receives no answers could keep the other members from standing for election.
+    /// </summary>
+    private const int GiveWayTimesMax = 2;
 
-    // A member gives way only once for each lost leader. Otherwise a member that can send requests but receives no answers would
-    // keep the other members from standing for election.
-    private bool _gaveWay;
+    private RaftMessage? _question;
+    private int _gaveWayTimes;
 
     /// <summary>A leader is known: the next time it is lost, this member may give way again.</summary>
-    public void Reset() => _gaveWay = false;
+    public void Reset() => _gaveWayTimes = 0;
 
     /// <summary>The leader sent a message, or the role changed: the remembered request needs no answer any more.</summary>
     public void Forget() => _question = null;
@@ -34,18 +37,18 @@ internal sealed class Precedence
     public bool TryGiveWay(RaftLog log, out RaftMessage question)
     {
         question = _question.GetValueOrDefault();
-        if (_gaveWay || _question is null || !log.IsUpToDate(question.Index, question.LogTerm))
-            return false;
-        _gaveWay = true;
-        return true;
+        return _question is not null && log.IsUpToDate(question.Index, question.LogTerm) && TryCount();
     }
 
     /// <summary>This member has sent a pre-vote request and receives one. True if it gives way.</summary>
-    public bool TryGiveWay(RaftLog log, MemberId self, in RaftMessage question)
+    public bool TryGiveWay(RaftLog log, MemberId self, in RaftMessage question) =>
+        Rank(question).CompareTo((log.LastTerm.Value, log.LastIndex.Value, self.Value)) >= 0 && TryCount();
+
+    private bool TryCount()
     {
-        if (_gaveWay || Rank(question).CompareTo((log.LastTerm.Value, log.LastIndex.Value, self.Value)) < 0)
+        if (_gaveWayTimes == GiveWayTimesMax)
             return false;
-        _gaveWay = true;
+        _gaveWayTimes++;
         return true;
     }
 
