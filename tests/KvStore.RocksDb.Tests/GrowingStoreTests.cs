@@ -11,14 +11,26 @@ public sealed class GrowingStoreTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [Theory]
-    [InlineData(0, 4, 4)]
-    [InlineData(63, 4, 4)]
-    [InlineData(64, 8, 8)]
-    [InlineData(300, 32, 32)]
-    [InlineData(50_000, 32, 64)]
-    public void Tables_FollowTheStore(long storeMebibytes, long table, long file) =>
+    [InlineData(0, 4, 4, 32)]
+    [InlineData(63, 4, 4, 32)]
+    [InlineData(64, 8, 8, 32)]
+    [InlineData(300, 32, 32, 32)]
+    [InlineData(1100, 32, 64, 128)]
+    [InlineData(50_000, 32, 64, 256)]
+    public void Tables_FollowTheStore(long storeMebibytes, long table, long file, long level) =>
         TableSizes.For(storeMebibytes << 20, new RocksStoreOptions { FirstTableBytes = 4 << 20, WriteBufferBytes = 32 << 20 })
-            .Should().Be(new TableSizes(table << 20, file << 20));
+            .Should().Be(new TableSizes(table << 20, file << 20, level << 20));
+
+    [Theory]
+    [InlineData(300, 600, true)]
+    [InlineData(600, 1100, true)]
+    [InlineData(1100, 600, false)]
+    [InlineData(2100, 600, true)]
+    public void Tables_GrowAtOnce_AndShrinkLate(long mebibytes, long laterMebibytes, bool changes)
+    {
+        var options = new RocksStoreOptions { FirstTableBytes = 4 << 20 };
+        TableSizes.For(mebibytes << 20, options).ShouldBecome(TableSizes.For(laterMebibytes << 20, options)).Should().Be(changes);
+    }
 
     [Theory]
     [InlineData(4, int.MaxValue, 64, 12, 28, 44)]
@@ -60,7 +72,7 @@ public sealed class GrowingStoreTests : IDisposable
         var (directory, cache) = (_scratch.NewPath(), new BlockCache(64 << 20));
         using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { FirstTableBytes = 128 << 10, SharedCache = cache });
         string Options() => File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last());
-        Options().Should().Contain(" write_buffer_size=131072\n");
+        Options().Should().Contain(" write_buffer_size=131072\n").And.Contain(" max_bytes_for_level_base=1048576\n");
 
         var (batch, value, chance) = (new StoreBatch(), new byte[32 << 10], new Random(1));
         for (byte key = 0; key < 110; key++)

@@ -188,8 +188,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         var fileBytes = _database.Property("rocksdb.live-sst-files-size\0"u8);
         _options.SharedCache?.GrowFor(fileBytes);
         var wanted = TableSizes.For(fileBytes, _options);
-        // A change delays this write by some syncs. So a store that is compacted regularly must not change with each compaction.
-        if (wanted.TableFileBytes <= _tables.TableFileBytes && wanted.TableFileBytes > _tables.TableFileBytes / 4)
+        if (!_tables.ShouldBecome(wanted))
             wanted = _tables;
         var waiting = WaitingTables.For(wanted.WriteBufferBytes, _options.WaitingTablesMax, _large.Tables);
         _large.OnNextTable();
@@ -210,7 +209,7 @@ public sealed class RocksOrderedStore : IOrderedStore
         var fileBytes = new DirectoryInfo(directory).EnumerateFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
         var tables = TableSizes.For(fileBytes, options);
         options.SharedCache?.GrowFor(fileBytes);
-        var sized = options with { WriteBufferBytes = tables.WriteBufferBytes, TableFileBytes = tables.TableFileBytes };
+        var sized = options with { WriteBufferBytes = tables.WriteBufferBytes, TableFileBytes = tables.TableFileBytes, LevelBaseBytes = tables.LevelBaseBytes };
         using var native = OpenOptions.Create(sized, compression);
         OpenOptions.SetOpeningThreads(native, Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count());
         return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options)

@@ -13,7 +13,7 @@ public sealed record RocksStoreOptions
 
     /// <summary>
     /// If set, memory tables and files begin with this size. They grow with the store, up to <see cref="WriteBufferBytes"/> and
-    /// <see cref="TableFileBytes"/>.
+    /// <see cref="TableFileBytes"/>, and the first sorted level up to <see cref="LevelBaseBytes"/>.
     /// </summary>
     public long? FirstTableBytes { get; init; }
 

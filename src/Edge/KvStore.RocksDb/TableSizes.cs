@@ -4,21 +4,29 @@ using System.Numerics;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The sizes of a store's memory tables and of its new files. They grow with the store: large tables pay off only where merging the files
-/// is expensive, and a small store should not hold more in memory than on disk (ADR 0044).
+/// The sizes of a store's memory tables, of its new files and of its first sorted level. They grow with the store: large tables pay off only
+/// where merging the files is expensive, and a small store should not hold more in memory than on disk (ADR 0044).
 /// </summary>
-internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes)
+internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes, long LevelBaseBytes)
 {
     /// <summary>A table is between an eighth and a sixteenth of the store. Tables are merged into files of the same size.</summary>
     private const int StoreShare = 8;
 
+    /// <summary>The first sorted level holds at least so many of the smallest tables, or each of them would start a merge.</summary>
+    private const int LevelTablesMin = 8;
+
     public static TableSizes For(long fileBytes, RocksStoreOptions options)
     {
         if (options.FirstTableBytes is not { } first)
-            return new TableSizes(options.WriteBufferBytes, options.TableFileBytes);
+            return new TableSizes(options.WriteBufferBytes, options.TableFileBytes, options.LevelBaseBytes);
         var step = Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / StoreShare)));
-        return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes));
+        // Deletions wait in the first level until it is full, and what they delete stays below it. So that level must be a small part of the store.
+        var level = Math.Min(Math.Max(step, LevelTablesMin * first), options.LevelBaseBytes);
+        return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes), level);
     }
+
+    /// <summary>A change delays a write by some syncs. So a store that is compacted regularly must not change with each compaction.</summary>
+    public bool ShouldBecome(TableSizes wanted) => IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 
     /// <summary>In one call, because RocksDB writes and syncs its file of options for each.</summary>
     public void ApplyTo(DatabaseHandle database, WaitingTables waiting)
@@ -26,10 +34,13 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
         database.SetOptions(
             ("write_buffer_size", Text(WriteBufferBytes)),
             ("target_file_size_base", Text(TableFileBytes)),
+            ("max_bytes_for_level_base", Text(LevelBaseBytes)),
             ("level0_file_num_compaction_trigger", Text(waiting.Merged)),
             ("level0_slowdown_writes_trigger", Text(waiting.Slowing)),
             ("level0_stop_writes_trigger", Text(waiting.Stopping)));
     }
+
+    private static bool IsFar(long bytes, long wanted) => wanted > bytes || wanted <= bytes / 4;
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 }
