@@ -16,7 +16,7 @@ public sealed class StalledMemberTests
 
     private static readonly Metadata _wantsLeader = new() { { "hasleader", "true" } };
     private static readonly ApiOptions _quick = new() { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(2) };
-    private static readonly Stall _log = new(StallKind.Log, TimeSpan.FromSeconds(3.5));
+    private static readonly Stall _log = new(StallKind.Log, TimeSpan.FromSeconds(3.5)) { HasSoundPeer = true };
 
     [Fact]
     public async Task Stall_IsInChecksStatusAndMetrics_WithoutWaitingForTheNode()
@@ -55,7 +55,7 @@ public sealed class StalledMemberTests
         [
             (() => host.Member.Stall = null, ServingStatus.Serving),
             (() => host.Member.Stall = _log, ServingStatus.NotServing),
-            (() => host.Member.Stall = null, ServingStatus.Serving),
+            (() => host.Member.Stall = _log with { HasSoundPeer = false }, ServingStatus.Serving),
             (() => host.Member.Status = sound with { Leader = MemberId.None, Role = NodeRole.Follower }, ServingStatus.NotServing),
         ];
         foreach (var (change, status) in steps)
@@ -78,8 +78,11 @@ public sealed class StalledMemberTests
         (await watch.MoveNextAsync()).Should().BeTrue();
 
         // Another member would be no better.
-        host.Member.Stall = _log with { Kind = StallKind.Commit };
-        await host.CallAsync<RangeResponse>("KV/Range", range, _wantsLeader);
+        foreach (var stall in new[] { _log with { Kind = StallKind.Commit }, _log with { HasSoundPeer = false } })
+        {
+            host.Member.Stall = stall;
+            await host.CallAsync<RangeResponse>("KV/Range", range, _wantsLeader);
+        }
 
         host.Member.Stall = _log;
         (await host.RefusalAsync("KV/Range", range, _wantsLeader)).Should().Be("Unavailable: etcdserver: no leader");

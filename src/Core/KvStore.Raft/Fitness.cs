@@ -1,8 +1,8 @@
 namespace KvStore.Raft;
 
 /// <summary>
-/// Whether a member gets its work done. Raft does not measure this: its caller does, and followers tell their leader. It affects only
-/// who leads (RAFT-19), never what is committed. The numbers are on the wire.
+/// Whether a member gets its work done. Raft does not measure this: its caller does, and followers tell their leader. It affects
+/// who leads (RAFT-19) and where clients go, never what is committed. The numbers are on the wire.
 /// </summary>
 public enum Fitness : byte
 {

@@ -74,6 +74,9 @@ public sealed class RaftCore
     /// <summary>This member's own fitness. Set it before <see cref="Tick"/>.</summary>
     public Fitness Fitness { get; set; }
 
+    /// <summary>The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.</summary>
+    public Fitness FitnessOfOthers => Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self) : Leader.IsNone ? Fitness.Sick : _follower.FitnessOfOthers;
+
     /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
 

@@ -86,7 +86,7 @@ public enum RaftMessageKind : byte
 
     /// <summary>
     /// Commit is never above the index that the peer has acknowledged. Token identifies the round. HintIndex is
-    /// <see cref="RaftCore.NeededFrom"/>; older releases send zero there, and ignore it.
+    /// <see cref="RaftCore.NeededFrom"/>, and Fitness the receiver's <see cref="RaftCore.FitnessOfOthers"/>. Older releases send zero in both, and ignore them.
     /// </summary>
     Heartbeat = 7,
 

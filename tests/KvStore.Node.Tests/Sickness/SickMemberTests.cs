@@ -119,6 +119,48 @@ public sealed class SickMemberTests
     }
 
     [Theory]
+    [InlineData(1, "log")]
+    [InlineData(3, "log")]
+    [InlineData(3, "apply")]
+    public void AllDisksHang_NoMemberSendsClientsAway_UntilAnotherIsSound(int count, string lane)
+    {
+        var cluster = TestCluster.Found(count, seed: 1);
+        var leader = cluster.Leader();
+        cluster.AwaitOk(leader, leader.Put("a", "old"));
+        cluster.UntilConverged();
+        foreach (var member in cluster.Members)
+            member.Process.Hang(_minute, lane);
+        leader.Put("a", "new");
+        cluster.Run(_noticed);
+        for (var tick = 0; tick < 100; tick++)
+        {
+            cluster.Run(TimeSpan.FromMilliseconds(100));
+            cluster.Members.Select(static member => member.Node.Stall).Should().OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
+        }
+
+        // The followers hear of each other only from the leader, which still hangs.
+        var sound = cluster.Members.FirstOrDefault(member => member != leader) ?? leader;
+        sound.Process.Resume();
+        cluster.Run(_noticed);
+        cluster.Members.Where(member => member != sound).All(static member => member.Node.Stall is { SendsClientsAway: true }).Should().BeTrue();
+    }
+
+    [Theory]
+    [InlineData("log", true)]
+    [InlineData("log", false)]
+    [InlineData("apply", true)]
+    [InlineData("watch", false)]
+    public void Member_ThatHangsAlone_SendsClientsAway(string lane, bool leads)
+    {
+        var (cluster, leader, followers) = Three();
+        var sick = leads ? leader : followers[0];
+        sick.Process.Hang(_minute, lane);
+        leader.Put("a", "new");
+        cluster.Run(TimeSpan.FromSeconds(2.5));
+        sick.Node.Stall.Should().Match<Stall?>(static stall => stall!.Value.IsHang && stall.Value.SendsClientsAway);
+    }
+
+    [Theory]
     [InlineData("log")]
     [InlineData("apply")]
     public void Follower_ThatHangs_StopsTakingEntries_AndCatchesUpLater(string lane)

@@ -11,10 +11,10 @@ internal sealed class GaplessWatcher : IDisposable
     private readonly Task _reading;
     private long _revision;
 
-    public GaplessWatcher(GrpcChannel channel, long after)
+    public GaplessWatcher(GrpcChannel channel, long after, CallOptions options)
     {
         _revision = after;
-        _call = channel.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser);
+        _call = channel.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, options);
         _reading = ReadAsync();
     }
 

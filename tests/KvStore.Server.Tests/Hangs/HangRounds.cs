@@ -31,7 +31,7 @@ internal sealed class HangRounds(ITestOutputHelper output)
         await cluster.StartAsync(members);
         await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(static member => member.Channel)]);
         var first = (await cluster.Members[0].Channel.GetAsync("absent")).Header.Revision;
-        var watchers = cluster.Members.ToDictionary(static member => member, member => new GaplessWatcher(member.Channel, first));
+        var watchers = cluster.Members.ToDictionary(static member => member, member => new GaplessWatcher(member.Channel, first, Grpc.Client.CallOptions.None));
         try
         {
             foreach (var part in Enum.GetValues<Part>())

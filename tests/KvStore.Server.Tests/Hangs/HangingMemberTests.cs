@@ -1,6 +1,10 @@
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
+
 namespace KvStore.Server.Tests;
 
-/// <summary><see cref="HangRounds"/> with the leader alone.</summary>
+/// <summary><see cref="HangRounds"/> with the leader alone, and a hang of all disks together.</summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
 public sealed class HangingMemberTests(ITestOutputHelper output)
@@ -10,4 +14,36 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
 
     [Fact]
     public Task Leader_Hangs_ClientsOfTheOthersGoOn() => new HangRounds(output).RunAsync(members: 3, ShortHang, isEveryMember: false);
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task AllDisks_Hang_WatchesAndReadsThatRequireALeaderGoOn(int members)
+    {
+        using var cluster = new HangingCluster();
+        await cluster.StartAsync(members);
+        var (leader, _) = await cluster.UntilSoundAsync();
+        var marked = new CallOptions { Headers = new Metadata { { "hasleader", "true" } }, Timeout = TimeSpan.FromMinutes(1) };
+        var revision = await cluster.AssertAgreeAsync();
+        var watchers = cluster.Members.Select(member => new GaplessWatcher(member.Channel, revision, marked)).ToList();
+        foreach (var member in cluster.Members)
+            member.Disk.HangLog();
+        var put = leader.Channel.PutAsync("a", "slow");
+
+        // A member that sent its clients away would end its watches within three seconds.
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+        while (!(await leader.Channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Any(static error => error.EndsWith(" 4s", StringComparison.Ordinal)))
+        {
+            put.IsCompleted.Should().BeFalse();
+            await poll.WaitForNextTickAsync();
+        }
+
+        foreach (var member in cluster.Members)
+            await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, RangeResponse.Parser, marked);
+        foreach (var member in cluster.Members)
+            member.Disk.Release();
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        await Task.WhenAll(watchers.Select(watcher => watcher.UntilSeenAsync(revision + 1, timeout.Token)));
+        watchers.ForEach(static watcher => watcher.Dispose());
+    }
 }

@@ -7,11 +7,13 @@ namespace KvStore.Simulation;
 /// <param name="Lanes">None for the whole process.</param>
 internal sealed record Hang(string Name, string[] Lanes)
 {
+    public static readonly Hang Disk = new("disk", ["log", "apply", "watch", "background"]);
+
     private static readonly Hang[] _all =
     [
         new("log", ["log"]),
         new("store", ["apply", "watch", "background"]),
-        new("disk", ["log", "apply", "watch", "background"]),
+        Disk,
         new("apply", ["apply"]),
         new("watch", ["watch"]),
         new("background", ["background"]),

@@ -39,6 +39,8 @@ public static class NodeMinimums
         ["fault: consensus hangs"] = 5,
         ["fault: process hangs"] = 2,
         ["fault: all members are slow"] = 3,
+        ["fault: all disks hang"] = 2,
+        ["fault: a member can be reached only one way"] = 1,
         // what answers them
         ["BecameLeader"] = 130,
         ["SteppedDownWithoutQuorum"] = 30,

@@ -4,8 +4,8 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Liveness while a fault lasts (D9). In a cluster that has healed, either a minority hangs, or all members are slow. The clients of the
-/// sound members must get their answers within a bound, and no lease that is renewed may end.
+/// Liveness while a fault lasts (D9). In a cluster that has healed, a minority hangs or can be reached only one way, or all members are slow
+/// or hang. The clients of the sound members must get their answers within a bound, and no lease that is renewed may end.
 /// </summary>
 internal sealed class SickPhase(NodeRun run)
 {
@@ -14,6 +14,12 @@ internal sealed class SickPhase(NodeRun run)
 
     /// <summary>Without pre-votes, the timeouts are up to twice as long, and votes split again and again.</summary>
     private static readonly TimeSpan _waitMaxWithoutPreVote = TimeSpan.FromSeconds(12);
+
+    /// <summary>
+    /// A leader that hears nobody needs two timeouts to step down, and the others one to miss it. They give way to it in vain, and then wait
+    /// for up to two more, twice at most.
+    /// </summary>
+    private static readonly TimeSpan _waitMaxOneWay = TimeSpan.FromSeconds(8);
 
     /// <summary>Above the IDs of <see cref="NodeClients"/>.</summary>
     private const long FirstLease = 1_000_000;
@@ -43,8 +49,12 @@ internal sealed class SickPhase(NodeRun run)
         var minority = (run.Leader!.Node!.Status.Members.Count(static member => !member.IsLearner) - 1) / 2;
         if (World.Chance.Chance(1, 8))
             SlowDownAll(voters);
+        else if (World.Chance.Chance(1, 8))
+            HangAllDisks(voters);
         else if (minority == 0)
             HangWithoutMajority(voters);
+        else if (run.Options.PreVote && World.Chance.Chance(1, 6))
+            CutOneWay(voters);
         else
             HangMinority(voters, 1 + World.Chance.Below(minority));
         _clients.ForEach(static client => client.Stop());
@@ -67,21 +77,64 @@ internal sealed class SickPhase(NodeRun run)
         run.Must(() => isGranted, "no lease is granted");
 
         var duration = Hang.AnyDuration(World);
-        var (end, term) = (World.Now + duration, sound[0].Node!.Status.Term);
+        var term = sound[0].Node!.Status.Term;
         var isLeaderSick = sick.Exists(static member => member.Node!.Status.IsLeader);
         sick.ForEach(member => Hang.Any(World.Chance).Begin(member.Process!, duration));
         var waitMax = run.Options.PreVote ? _waitMax : _waitMaxWithoutPreVote;
-        while (World.Failure is null && World.Now < end)
-        {
-            World.RunUntil(World.Now + run.Options.TickInterval);
-            if (_clients.Select(static client => client.LongestWait).FirstOrDefault(wait => wait?.Time > waitMax) is var (what, time))
-                World.Fail($"a {what} at a sound member has waited for {time}, while a minority hangs");
-        }
-
+        CheckFor(duration, () => MustBeAnswered(waitMax, "a minority hangs"));
         if (!isLeaderSick && sound[0].Node!.Status.Term != term)
             World.Fail("a follower that hangs has caused an election");
         if (duration > waitMax + TimeSpan.FromSeconds(2 * SteadyClient.TtlSeconds))
             MustHaveEnded(abandoned);
+    }
+
+    private void CutOneWay(List<NodeMember> sound)
+    {
+        var odd = World.Chance.Chance(1, 2) ? run.Leader! : sound[World.Chance.Below(sound.Count)];
+        sound.Remove(odd);
+        BeginClients(sound);
+        var (isDeaf, leads, term) = (World.Chance.Chance(1, 2), odd == run.Leader, sound[0].Node!.Status.Term);
+        World.Sometimes("fault: a member can be reached only one way");
+        World.Note($"member {odd.Id} can only {(isDeaf ? "send" : "receive")}");
+        foreach (var other in run.Active)
+            run.Network.Cut(isDeaf ? other.Id : odd.Id, isDeaf ? odd.Id : other.Id);
+        CheckFor(TimeSpan.FromSeconds(12), () => MustBeAnswered(isDeaf && leads ? _waitMaxOneWay : _waitMax, "a member is cut off one way"));
+        if (!leads && sound[0].Node!.Status.Term != term)
+            World.Fail("a follower that is cut off one way has caused an election");
+        run.Network.Heal();
+    }
+
+    private void HangAllDisks(List<NodeMember> voters)
+    {
+        BeginClients(voters);
+        var duration = World.Between(TimeSpan.FromSeconds(3), TimeSpan.FromSeconds(12));
+        World.Sometimes("fault: all disks hang");
+        foreach (var member in run.Active)
+            Hang.Disk.Begin(member.Process!, duration + World.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(200)));
+        CheckFor(duration + TimeSpan.FromSeconds(2), () => MustKeepClients(voters));
+    }
+
+    /// <summary>Runs the check in each tick.</summary>
+    private void CheckFor(TimeSpan duration, Action check)
+    {
+        for (var end = World.Now + duration; World.Failure is null && World.Now < end;)
+        {
+            World.RunUntil(World.Now + run.Options.TickInterval);
+            check();
+        }
+    }
+
+    private void MustBeAnswered(TimeSpan waitMax, string fault)
+    {
+        if (_clients.Select(static client => client.LongestWait).FirstOrDefault(wait => wait?.Time > waitMax) is var (what, time))
+            World.Fail($"a {what} at a sound member has waited for {time}, while {fault}");
+    }
+
+    /// <summary>The services end streams after two election timeouts.</summary>
+    private void MustKeepClients(List<NodeMember> members)
+    {
+        if (members.Find(member => member.Node!.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= 2 * run.Options.ElectionTimeout) is { } sick)
+            World.Fail($"member {sick.Id} sends its clients away, although no other member is better");
     }
 
     private void MustHaveEnded(LeaseId abandoned)
@@ -108,7 +161,7 @@ internal sealed class SickPhase(NodeRun run)
         _slowLane = World.Chance.Chance(1, 2) ? "log" : "apply";
         World.Sometimes("fault: all members are slow");
         World.Note($"the {_slowLane} lanes of all members are slow");
-        World.RunUntil(World.Now + TimeSpan.FromSeconds(15));
+        CheckFor(TimeSpan.FromSeconds(15), () => MustKeepClients(voters));
         if (voters.Exists(member => member.Node!.Status.Term != term))
             World.Fail("members that are all slow have held an election");
         _slowLane = null;

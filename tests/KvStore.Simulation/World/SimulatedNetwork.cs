@@ -64,13 +64,15 @@ public sealed class SimulatedNetwork
         MemberId[] all = [.. members];
         var one = all[chance.Below(all.Length)];
         var oneWay = chance.Chance(1, 2);
+        var isDeaf = chance.Chance(1, 2);
         _world.Sometimes(oneWay ? "fault: cut one way" : "fault: cut both ways");
         foreach (var other in all)
         {
             if (other == one || chance.Chance(1, 3))
                 continue;
-            Cut(one, other);
-            if (!oneWay)
+            if (!oneWay || !isDeaf)
+                Cut(one, other);
+            if (!oneWay || isDeaf)
                 Cut(other, one);
         }
     }

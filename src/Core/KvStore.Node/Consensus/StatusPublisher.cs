@@ -80,6 +80,7 @@ internal sealed class StatusPublisher
             Peers = Peers,
             CatchUpReports = CatchUps,
             IsPersisting = raft.IsPersisting,
+            FitnessOfOthers = raft.FitnessOfOthers,
             IsInstalling = raft.Installing is not null,
             IsPublished = isPublished,
             IsRemoved = IsRemoved,

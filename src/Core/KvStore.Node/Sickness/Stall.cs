@@ -5,8 +5,17 @@ namespace KvStore.Node;
 /// <summary>A part of a member that has work, and has made no progress for at least an election timeout.</summary>
 public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
 {
-    /// <summary>True if a lane of this member stands still, so that its clients would be better served by another member.</summary>
+    /// <summary>True if a lane of this member stands still.</summary>
     public bool IsHang => Kind is not (StallKind.Backlog or StallKind.Commit);
+
+    /// <summary>True if another voter is known to get its work done. Members that share their storage stall together.</summary>
+    public bool HasSoundPeer { get; init; }
+
+    /// <summary>
+    /// True if clients would be better served by another member. Otherwise they would only add to the load, as Kubernetes does by listing
+    /// everything again. A member whose Consensus lane stands still knows nothing of the others, and is as good as one without a leader.
+    /// </summary>
+    public bool SendsClientsAway => HasSoundPeer || Kind == StallKind.Consensus;
 
     /// <summary>The name of the kind in metrics and in the log.</summary>
     public string Part => Kind switch

@@ -19,12 +19,16 @@ internal sealed class Vitals
     /// <summary>The last step of receiving a snapshot flushes a whole memory table, and its steps are not counted.</summary>
     private const int SnapshotTimeouts = 5;
 
+    /// <summary>After a stall of so many election timeouts, even a slow member is better than this one.</summary>
+    private const int SlowIsSoundTimeouts = 5;
+
     private readonly NodeOptions _options;
     private readonly StallTimer[] _timers = new StallTimer[(int)StallKind.Commit + 1];
     private long _tickedAt;
 
     // The number of the Background lane's batches when the last part of a snapshot arrived.
     private long _partArrivedAt = -1;
+    private TimeSpan _soundPeerFor;
     private volatile Verdict _verdict = Verdict.Sound;
 
     public Vitals(NodeOptions options)
@@ -70,6 +74,11 @@ internal sealed class Vitals
         Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
         Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
         var (fitness, stall) = (JudgeFitness(), FirstStall());
+        var worst = stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts ? Fitness.Slow : Fitness.Fit;
+        // Disks that stalled together do not return in the same tick, so another member must have been sound for a while.
+        _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
+        if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
+            stall = found with { HasSoundPeer = true };
         _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Sound : new Verdict(fitness, stall);
     }
 

@@ -15,6 +15,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
     public int PendingReads => _reads.Count;
 
+    /// <summary>As the last heartbeat said.</summary>
+    public Fitness FitnessOfOthers { get; private set; }
+
     /// <summary>
     /// RAFT-20. The first two causes end without further entries, as soon as the disk and the state machine catch up. The third may not:
     /// a new leader commits nothing before its whole log is stored here.
@@ -186,7 +189,7 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
             return;
         }
 
-        core.NeededFrom = message.HintIndex;
+        (core.NeededFrom, FitnessOfOthers) = (message.HintIndex, message.Fitness);
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
             _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;

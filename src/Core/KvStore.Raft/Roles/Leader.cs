@@ -155,6 +155,18 @@ internal sealed class Leader(RaftCore core) : IRole
         return _reads.LatestRound;
     }
 
+    public Fitness BestFitnessWithout(MemberId member)
+    {
+        var best = member == core.Self ? Fitness.Sick : core.Fitness;
+        foreach (var peer in _peers.All)
+        {
+            if (peer.Fitness < best && peer.Member != member && peer.Member != core.Self && !peer.IsLearner && peer.IsPrompt)
+                best = peer.Fitness;
+        }
+
+        return best;
+    }
+
     public bool HasAnswered(MemberId member, ulong round) => _peers.Find(member) is { IsWorking: true } peer && peer.RoundAnswered >= round;
 
     public bool TransferLeadership(MemberId to)
@@ -402,6 +414,7 @@ internal sealed class Leader(RaftCore core) : IRole
             core.Send(core.To(peer.Member, RaftMessageKind.Heartbeat) with
             {
                 Commit = LogIndex.Min(core.Log.Committed, peer.Match), Token = token, HintIndex = core.NeededFrom,
+                Fitness = BestFitnessWithout(peer.Member),
             });
         }
     }

@@ -42,6 +42,6 @@ internal sealed class HealthService(Func<string, bool> hasService, IKvNode node,
             return ServingStatus.ServiceUnknown;
         // NOSPACE does not count: deletions and compactions must reach the members, to end it.
         var isCorrupt = node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt);
-        return leaders.HasLeaderSoon && !isCorrupt && obstacles.Current is null ? ServingStatus.Serving : ServingStatus.NotServing;
+        return leaders.HasLeaderSoon && !isCorrupt && !obstacles.SendClientsAway ? ServingStatus.Serving : ServingStatus.NotServing;
     }
 }

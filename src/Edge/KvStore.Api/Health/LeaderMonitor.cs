@@ -6,7 +6,7 @@ namespace KvStore.Api;
 /// <summary>
 /// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next leader is overdue. An
 /// open stream ends after three election timeouts without a leader, as in etcd's stream interceptor. All streams share one timer.
-/// A member that hangs is as useless to such a client as one without a leader, so it does the same; for renewals see <see cref="IsLeftBehind"/>.
+/// A member that hangs does the same if it knows a sound one; for renewals see <see cref="IsLeftBehind"/>.
 /// </summary>
 /// <remarks>
 /// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time. This member notices
@@ -44,8 +44,8 @@ public sealed class LeaderMonitor : IDisposable
         }
     }
 
-    /// <summary>True if a lane has stood still for as long as an election may take.</summary>
-    private bool Hangs => _node.Stall is { IsHang: true } stall && stall.Duration >= _overdue;
+    /// <summary>True if a lane has stood still for as long as an election may take, and another member would serve better.</summary>
+    private bool Hangs => _node.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= _overdue;
 
     /// <summary>
     /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still answer them or pass
