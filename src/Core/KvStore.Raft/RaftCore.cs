@@ -562,15 +562,7 @@ public sealed class RaftCore
 
     private void Restore(RaftState restored)
     {
-        // A founding member starts with log entries that make it a member, or after a first entry that all founding members have.
-        Check.That(
-            LogIndex.Max(restored.Start.Index, restored.Applied) > LogIndex.Zero || restored.Membership.Voters.Count == 0,
-            "a membership comes from the start of the log or from entries that were applied");
-        Check.That(restored.Applied >= restored.Start.Index, "the state machine has applied all entries removed from the log");
-        // The store may have been flushed after the last hard state (R11). All entries that it applied were committed.
-        var known = LogIndex.Max(LogIndex.Max(restored.HardState.Commit, restored.Applied), Log.CommittedByMembership());
-        Log.Tail.RestoreCommit(LogIndex.Max(restored.HardState.Commit, restored.Start.Index));
-        Log.Restore(LogIndex.Max(LogIndex.Min(known, Log.LastIndex), restored.Start.Index), LogIndex.Min(restored.Applied, Log.LastIndex));
+        var known = restored.RestoreProgress(Log);
         if (Log.LastTerm > Term)
             Term = Log.LastTerm;
         if (known <= Log.LastIndex)
