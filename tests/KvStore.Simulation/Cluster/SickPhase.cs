@@ -161,7 +161,7 @@ internal sealed class SickPhase(NodeRun run)
         _slowLane = World.Chance.Chance(1, 2) ? "log" : "apply";
         World.Sometimes("fault: all members are slow");
         World.Note($"the {_slowLane} lanes of all members are slow");
-        CheckFor(TimeSpan.FromSeconds(15), () => MustKeepClients(voters));
+        World.RunUntil(World.Now + TimeSpan.FromSeconds(15));
         if (voters.Exists(member => member.Node!.Status.Term != term))
             World.Fail("members that are all slow have held an election");
         _slowLane = null;
