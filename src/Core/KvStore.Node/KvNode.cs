@@ -37,7 +37,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     {
         var prng = new Prng(platform.Seed);
         Applier MakeApplier(OpenStore store) => new(store.Mvcc, store.Store, options.Applier, platform.Trace);
-        var restored = MemberRestore.Open(platform, options, plan, MakeApplier);
+        var restored = MemberRestore.Open(
+            new StartPlatform(platform.Files, platform.Stores, platform.Trace, platform.Lanes.Beside, platform.Changes), options, plan, MakeApplier);
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
         _log = restored.Log;

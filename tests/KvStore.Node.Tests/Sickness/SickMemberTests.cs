@@ -135,14 +135,14 @@ public sealed class SickMemberTests
         for (var tick = 0; tick < 100; tick++)
         {
             cluster.Run(TimeSpan.FromMilliseconds(100));
-            cluster.Members.Select(static member => member.Node.Stall).Should().OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
+            cluster.Members.Select(static member => member.Node!.Stall).Should().OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
         }
 
         // The followers hear of each other only from the leader, which still hangs.
         var sound = cluster.Members.FirstOrDefault(member => member != leader) ?? leader;
         sound.Process.Resume();
         cluster.Run(_noticed);
-        cluster.Members.Where(member => member != sound).All(static member => member.Node.Stall is { SendsClientsAway: true }).Should().BeTrue();
+        cluster.Members.Where(member => member != sound).All(static member => member.Node!.Stall is { SendsClientsAway: true }).Should().BeTrue();
     }
 
     [Theory]
@@ -157,7 +157,7 @@ public sealed class SickMemberTests
         sick.Process.Hang(_minute, lane);
         leader.Put("a", "new");
         cluster.Run(TimeSpan.FromSeconds(2.5));
-        sick.Node.Stall.Should().Match<Stall?>(static stall => stall!.Value.IsHang && stall.Value.SendsClientsAway);
+        sick.Node!.Stall.Should().Match<Stall?>(static stall => stall!.Value.IsHang && stall.Value.SendsClientsAway);
     }
 
     [Theory]

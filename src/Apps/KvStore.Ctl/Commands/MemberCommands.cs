@@ -27,6 +27,7 @@ internal static class MemberCommands
                 Run = ListAsync,
             },
             new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>") { Run = PromoteAsync },
+            MemberRecoverCommand.Definition,
             MemberReplaceCommand.Definition,
             new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
             new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]") { Flags = () => [PeerUrls], Run = UpdateAsync },

@@ -24,7 +24,7 @@ internal static class SnapshotRestoreCommand
         var target = new RestoreTarget(call);
         var plan = await FoundingFlags.PlanAsync(target, call.Stopping).ConfigureAwait(false);
         if (target.Replaces)
-            await Outcome.ReportAsync(call, () => ReadAsync(call, source => Replace(new DataReplacement(call, plan, target.Directories), source, bump))).ConfigureAwait(false);
+            await Outcome.ReportAsync(call, () => ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump))).ConfigureAwait(false);
         else
             await CreateAsync(call, target, plan, bump).ConfigureAwait(false);
     }
@@ -83,11 +83,11 @@ internal static class SnapshotRestoreCommand
         }
     }
 
-    private static Outcome Replace(DataReplacement replacement, SnapshotSource source, long bump)
+    private static Outcome Replace(DataReplacement replacement, BootstrapPlan plan, SnapshotSource source, long bump)
     {
         var name = bump > 0 && SnapshotStatus.Of(source) is var status ? FormattableString.Invariant($"snapshot {status.Hash:x8} {status.Revision.Value} bump {bump}") : null;
         RestoredData Data(Revision revision) => new(revision, name);
-        return replacement.Run(name, () => Data(SnapshotRestore.Verify(source, bump)), store => Data(SnapshotRestore.Fill(store, source, bump)));
+        return replacement.Run(plan, name, () => Data(SnapshotRestore.Verify(source, bump)), store => Data(SnapshotRestore.Fill(store, source, bump)));
     }
 
     /// <summary>Checks the file's hash first, and shows the progress.</summary>

@@ -22,7 +22,7 @@ namespace KvStore.Ctl;
 /// its place after it. In between the member has no log, and refuses to start. A run that does not reach the exchange, or the next one,
 /// puts the old log back.
 /// </remarks>
-internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeOptions live)
+internal sealed class DataReplacement(Invocation call, NodeOptions live)
 {
     private const string MarkName = "/restored";
     private const string KeptPrefix = "before-";
@@ -39,35 +39,74 @@ internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeO
 
     private string MoveAway => $"move {live.MemberDirectory} away, and run this again";
 
+    /// <param name="plan">The new cluster.</param>
     /// <param name="source">Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new data in any case.</param>
     /// <param name="verify">Reads all of the source, for a dry run.</param>
     /// <param name="fill">Writes the source to an empty store.</param>
-    public Outcome Run(string? source, Func<RestoredData> verify, Func<IOrderedStore, RestoredData> fill)
+    public Outcome Run(BootstrapPlan plan, string? source, Func<RestoredData> verify, Func<IOrderedStore, RestoredData> fill)
     {
-        if (!OperatingSystem.IsLinux())
-            throw new CtlException(ExitCode.BadFeature, "--replace works only on Linux");
-        CheckPlaces();
-        using var only = Directory.Exists(live.DataDirectory) ? DirectoryLock.Take(live.DataDirectory) : null;
+        using var only = Begin();
         var last = ReadMark(live);
-        var isRepeated = source is not null && last?.Source == WithMember(source);
-        if ((isRepeated || IsUnfinished(last)) && last!.Log != Log)
-        {
-            var flag = last.Log.Length > 0 ? $"with --wal-dir {Uri.UnescapeDataString(last.Log)}" : "without --wal-dir";
-            throw Outcome.Refusal($"{live.DataDirectory} was restored {flag}; if that was wrong, {MoveAway}");
-        }
-
+        var isRepeated = source is not null && last?.Source == WithMember(plan, source);
+        if (isRepeated || IsUnfinished(last))
+            CheckSameLog(last!);
         if (isRepeated && !IsUnfinished(last))
             return Outcome.Unchanged($"{live.DataDirectory} was already restored from this, at revision {last!.Revision}");
         if (Outcome.IsDryRun(call))
         {
             if (!IsUnfinished(last) && FindStaged() is null)
                 CheckLog();
-            return Outcome.Changed(Described(isRepeated ? last!.Revision : Above(last, verify()).Revision));
+            return Outcome.Changed(Described(plan, isRepeated ? last!.Revision : Above(last, verify()).Revision));
         }
 
         if (IsUnfinished(last))
             Complete(last!);
-        return Done(isRepeated ? last! : Replace(last, fill));
+        if (isRepeated)
+            return Done(plan, last!);
+        using var locks = HoldMember();
+        RemoveStaged();
+        CheckLog();
+        return Done(plan, Replace(plan, last, fill));
+    }
+
+    /// <summary>For new data that is made from the member's own. The member cannot start meanwhile, not even in a dry run.</summary>
+    /// <param name="work">Finds the member's data whole. It gets the function that replaces this data, given a plan, the new revision and a fill.</param>
+    public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
+    {
+        using var only = Begin();
+        var last = ReadMark(live);
+        if (Outcome.IsDryRun(call) && (IsUnfinished(last) || FindStaged() is not null))
+            return Outcome.Changed($"an earlier run on {live.DataDirectory} was interrupted, and would be finished or repeated");
+        if (IsUnfinished(last))
+        {
+            CheckSameLog(last!);
+            Complete(last!);
+        }
+
+        using var locks = HoldMember();
+        if (!Outcome.IsDryRun(call))
+            RemoveStaged();
+        CheckLog();
+        return work((plan, revision, fill) => Outcome.IsDryRun(call) ? Outcome.Changed(Described(plan, revision)) : Done(plan, Replace(plan, last, store =>
+        {
+            fill(store);
+            return new RestoredData(revision, Source: null);
+        })));
+    }
+
+    private DirectoryLock? Begin()
+    {
+        if (!OperatingSystem.IsLinux())
+            throw new CtlException(ExitCode.BadFeature, "a member's data can be replaced only on Linux");
+        CheckPlaces();
+        return Directory.Exists(live.DataDirectory) ? DirectoryLock.Take(live.DataDirectory) : null;
+    }
+
+    private void CheckSameLog(Mark last)
+    {
+        var flag = last.Log.Length > 0 ? $"with --wal-dir {Uri.UnescapeDataString(last.Log)}" : "without --wal-dir";
+        if (last.Log != Log)
+            throw Outcome.Refusal($"{live.DataDirectory} was restored {flag}; if that was wrong, {MoveAway}");
     }
 
     private void CheckPlaces()
@@ -93,16 +132,13 @@ internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeO
             throw Outcome.Refusal($"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAway}");
     }
 
-    private Mark Replace(Mark? last, Func<IOrderedStore, RestoredData> fill)
+    private Mark Replace(BootstrapPlan plan, Mark? last, Func<IOrderedStore, RestoredData> fill)
     {
-        using var locks = HoldMember();
-        RemoveStaged();
-        CheckLog();
         var isNew = !Path.Exists(live.DataDirectory);
         Mark mark;
         try
         {
-            mark = Stage(last, fill);
+            mark = Stage(plan, last, fill);
             call.Stopping.ThrowIfCancellationRequested();
             if (_hasOwnLog && Path.Exists(live.WalDirectory))
                 Move(live.WalDirectory, $"{live.WalDirectory}.{mark.Kept}");
@@ -135,7 +171,7 @@ internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeO
         }
     }
 
-    private Mark Stage(Mark? last, Func<IOrderedStore, RestoredData> fill)
+    private Mark Stage(BootstrapPlan plan, Mark? last, Func<IOrderedStore, RestoredData> fill)
     {
         var owner = CreateDataDirectory();
         _files.CreateDirectory(_work);
@@ -143,7 +179,7 @@ internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeO
             throw Outcome.Refusal($"the file system of {live.DataDirectory} cannot exchange two directories; {MoveAway}");
         RestoredData data = default;
         SnapshotRestore.Run(_files, new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, store => (data = Above(last, fill(store))).Revision, plan, Staged);
-        var mark = new Mark(data.Source is null ? "" : WithMember(data.Source), data.Revision, FreeName(), Log);
+        var mark = new Mark(data.Source is null ? "" : WithMember(plan, data.Source), data.Revision, FreeName(), Log);
         var text = FormattableString.Invariant($"{mark.Source}\n{mark.Revision.Value}\n{mark.Kept}\n{mark.Log}\n");
         SmallFiles.Create(Staged.MemberDirectory + MarkName, Encoding.UTF8.GetBytes(text), SmallFiles.Private, owner: null);
         _files.SyncDirectory(Staged.MemberDirectory);
@@ -271,16 +307,16 @@ internal sealed class DataReplacement(Invocation call, BootstrapPlan plan, NodeO
         }
     }
 
-    private string WithMember(string source) => $"{source} member {plan.Self} cluster {plan.Cluster}";
+    private static string WithMember(BootstrapPlan plan, string source) => $"{source} member {plan.Self} cluster {plan.Cluster}";
 
     private string KeptOf(Mark mark) => $"{live.DataDirectory}/{mark.Kept}";
 
-    private string Described(Revision revision) => $"{live.DataDirectory} is restored at revision {revision}, as member {plan.Self} of cluster {plan.Cluster}";
+    private string Described(BootstrapPlan plan, Revision revision) => $"{live.DataDirectory} is restored at revision {revision}, as member {plan.Self} of cluster {plan.Cluster}";
 
-    private Outcome Done(Mark mark)
+    private Outcome Done(BootstrapPlan plan, Mark mark)
     {
         var kept = string.Join(" and ", new[] { KeptOf(mark), $"{live.WalDirectory}.{mark.Kept}" }.Where(Directory.Exists));
-        return Outcome.Changed(Described(mark.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : ""));
+        return Outcome.Changed(Described(plan, mark.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : ""));
     }
 
     private sealed record Mark(string Source, Revision Revision, string Kept, string Log);

@@ -46,6 +46,9 @@ internal sealed class ConfigDirectory : IDisposable
 
     public EnvironmentFile Settings => field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
 
+    /// <summary>A warning of the check that the caller is about to make untrue. It is not shown.</summary>
+    public string? OutdatedWarning { get; set; }
+
     private string StagedSettings => SettingsPath + ".new";
 
     private string StagedCertificates => CertificatesPath + ".new";
@@ -150,6 +153,7 @@ internal sealed class ConfigDirectory : IDisposable
         var lines = output.Replace(StagedSettings, SettingsPath, StringComparison.Ordinal).Replace(StagedCertificates, CertificatesPath, StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Where(static line => !line.StartsWith("ok: ", StringComparison.Ordinal) || line.Contains(" has no data in ", StringComparison.Ordinal)).ToList();
+        lines.Remove($"warning: {OutdatedWarning}");
         lines.ForEach(line => _call.Errors.Write(GoText.Of(line + "\n")));
         if (!isSound)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");

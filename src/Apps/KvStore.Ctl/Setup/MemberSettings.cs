@@ -6,6 +6,8 @@ namespace KvStore.Ctl;
 /// <summary>What the commands on a member's machine need to know of its environment file.</summary>
 internal sealed class MemberSettings(EnvironmentFile file)
 {
+    public const string ForceVariable = "ETCD_FORCE_NEW_CLUSTER";
+
     /// <summary>The WorkingDirectory of the unit.</summary>
     private const string Home = "/var/lib/kvstore";
 
@@ -19,6 +21,8 @@ internal sealed class MemberSettings(EnvironmentFile file)
             return this["ETCD_WAL_DIR"] is { } log ? options with { WalDirectory = Rooted(log) } : options;
         }
     }
+
+    public bool IsForced => this[ForceVariable]?.ToUpperInvariant() is "1" or "T" or "TRUE";
 
     public bool HasData => HasStore || HasLog;
 
@@ -38,7 +42,7 @@ internal sealed class MemberSettings(EnvironmentFile file)
 
     public void RefuseForcedStart(string path)
     {
-        if (this["ETCD_FORCE_NEW_CLUSTER"]?.ToUpperInvariant() is "1" or "T" or "TRUE")
+        if (IsForced)
         {
             throw Outcome.Refusal(
                 $"{path} sets ETCD_FORCE_NEW_CLUSTER, so the member would start as a cluster of one; "

@@ -153,7 +153,7 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<string> AutoCompactionRetentionFlag = Limits.Text("auto-compaction-retention", "0", "How long to keep old versions: a time (1h, 30m; a plain number means hours), or a number of revisions in revision mode. 0: no automatic compaction.");
     public static readonly ServerFlag<string> AutoCompactionModeFlag = Limits.Text("auto-compaction-mode", "periodic", "What --auto-compaction-retention means: 'periodic' (a time) or 'revision' (a number of revisions).");
-    public static readonly ServerFlag<bool> ForceNewClusterFlag = Cluster.Bool("force-new-cluster", "false", "Start a one-member cluster from this member's data and remove all other members. Only for disaster recovery.");
+    public static readonly ServerFlag<bool> ForceNewClusterFlag = Cluster.Bool("force-new-cluster", "false", "Start a one-member cluster from this member's data and remove all other members. Only for disaster recovery. It acts once, until a start without it.");
     public required MaintenanceSettings Maintenance { get; init; }
 
     public static readonly ServerFlag<long> MaxLearnersFlag = Cluster.Int("max-learners", "1", "Maximum number of learners in the cluster.");

@@ -132,7 +132,7 @@ internal static class Bootstrap
 
     private static StartException DataIsGone(MemberId self, ServerOptions options) => new(
         $"member {self} has already been bootstrapped: its data is gone from {options.DataDirectory}; check --data-dir and its mount; "
-        + "if the data is lost, remove it from the cluster, then add it again");
+        + "if the data is lost, " + Remedies.Rejoin);
 
     /// <summary>The name of the member with these URLs in --initial-cluster, or null.</summary>
     private static async Task<string?> NameOfAsync(ServerOptions options, string[] urls, ILogger logger, CancellationToken stop)

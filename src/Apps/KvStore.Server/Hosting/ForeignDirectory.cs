@@ -22,6 +22,6 @@ internal static class ForeignDirectory
             return;
         throw new StartException(
             $"the data directory belongs to member {status.Self} ({owner.Name}), but the flags describe member {described.Id} ({name}); "
-            + "put its own directory back, or remove it from the cluster and add it again with an empty data directory");
+            + "put its own directory back, or " + Remedies.Rejoin);
     }
 }

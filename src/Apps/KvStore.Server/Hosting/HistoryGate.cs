@@ -22,8 +22,6 @@ internal sealed class HistoryGate : IPeerGate
     /// <summary>A proposal may be lost with its leader.</summary>
     private static readonly TimeSpan ProposeInterval = TimeSpan.FromSeconds(1);
 
-    private const string Remedy = "remove it from the cluster, then add it again with an empty data directory";
-
     private readonly Lock _lock = new();
     private readonly IdentityFile _file;
     private readonly Func<NodeStatus> _status;
@@ -209,10 +207,10 @@ internal sealed class HistoryGate : IPeerGate
     };
 
     private static string IsNew(MemberId member) =>
-        $"member {member} has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or {Remedy}";
+        $"member {member} has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or {Remedies.Rejoin}";
 
     private static string IsOld(MemberId member) =>
-        $"the data directory of member {member} is an older copy that lacks acknowledged entries: put the newest one back, or {Remedy}";
+        $"the data directory of member {member} is an older copy that lacks acknowledged entries: put the newest one back, or {Remedies.Rejoin}";
 
     private static string Describe(Introduction? member) => member is null
         ? "an older release"

@@ -188,8 +188,6 @@ internal sealed class KvServer : IAsyncDisposable
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
-        if (_options.Maintenance.ForcesNewCluster)
-            _logger.Warn("--force-new-cluster: removing all other members; remove this flag before the next start");
         if (_options.QuotaBytes < 0)
             _logger.Info("disabled backend quota", ("quota-size-bytes", _options.QuotaBytes));
         if (_takeover is not null)
@@ -434,7 +432,7 @@ internal sealed class KvServer : IAsyncDisposable
             return;
         }
 
-        _logger.Fail(null, "this member's log does not match the cluster's, so it is stopping; remove it from the cluster and add it again with an empty data directory",
+        _logger.Fail(null, "this member's log does not match the cluster's, so it is stopping; " + Remedies.Rejoin,
             ("reason", node.Status.Quarantine), ("data-dir", _options.DataDirectory));
         _ending.TrySetResult(1);
     }

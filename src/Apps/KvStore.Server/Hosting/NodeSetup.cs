@@ -44,7 +44,7 @@ internal static class NodeSetup
             Seed = Entropy.NextSeed(),
         };
         // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way back.
-        var node = Options(options, entries, calls, tokens) with { PreVote = options.PreVote || takeover is not null };
+        var node = Options(options, entries, calls, tokens) with { PreVote = options.PreVote || takeover is not null, ForcesNewCluster = IsForced(options, logger) };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
         return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop).ConfigureAwait(false));
     }
@@ -54,7 +54,11 @@ internal static class NodeSetup
     {
         var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), Places(options));
         var opened = node.Opened with { MembersOfEtcd = takeover?.MembersWithData ?? [] };
-        return new HistoryGate(file, opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
+        var gate = new HistoryGate(file, opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
+        // Only now has a forced cluster its own history on disk.
+        if (options.Maintenance.ForcesNewCluster)
+            MarkOf(options).Spend();
+        return gate;
     }
 
     /// <summary>Call this while the member is stopped.</summary>
@@ -85,6 +89,23 @@ internal static class NodeSetup
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
+    public static ForceMark MarkOf(ServerOptions options) => new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
+
+    /// <summary>A start without the flag arms it, even if that start then fails: its data may need the flag.</summary>
+    private static bool IsForced(ServerOptions options, ILogger logger)
+    {
+        var mark = MarkOf(options);
+        if (!options.Maintenance.ForcesNewCluster)
+        {
+            mark.Arm();
+            return false;
+        }
+
+        var isSpent = mark.IsSpent;
+        logger.Warn(isSpent ? ForceMark.Ignored : "--force-new-cluster: removing all other members; remove this flag before the next start");
+        return !isSpent;
+    }
+
     private static NodeOptions Places(ServerOptions options) => TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
     /// <summary>Logs a defragmentation with etcd's lines.</summary>
@@ -104,7 +125,6 @@ internal static class NodeSetup
         {
             Name = options.Name,
             ClientUrls = options.AdvertiseClient,
-            ForcesNewCluster = options.Maintenance.ForcesNewCluster,
             PreVote = options.PreVote,
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,

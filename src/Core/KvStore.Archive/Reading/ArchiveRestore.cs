@@ -19,8 +19,8 @@ public static class ArchiveRestore
     /// The bump that takes a restored revision above all that clients can have seen: to the time in microseconds, because an earlier restore
     /// may have left no trace in this archive. So members that are not given the same bump refuse each other (ADR 0039).
     /// </summary>
-    public static long BumpAbove(Revision highest, ArchivePosition restored, DateTime now) =>
-        Math.Max(Math.Max(highest.Value, restored.Revision.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now)) - restored.Revision.Value;
+    public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
+        Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now)) - restored.Value;
 
     /// <param name="replay">The moment.</param>
     /// <param name="store">An empty store. The caller must flush it.</param>
@@ -65,6 +65,14 @@ public static class ArchiveRestore
             store.Write(batch);
             batch.Clear();
         }
+    }
+
+    /// <summary>Notes in a store that was filled from a member's own that it continues that member's history after <paramref name="branch"/>.</summary>
+    public static void MarkAsContinued(IOrderedStore store, IOrderedStore former, Revision branch)
+    {
+        var batch = new StoreBatch();
+        ArchiveLineage.Load(former).ContinuedAs(history: 0, branch).Put(batch);
+        store.Write(batch);
     }
 
     /// <summary>Adds what etcd's file must have, for a store that becomes a snapshot instead of a member.</summary>

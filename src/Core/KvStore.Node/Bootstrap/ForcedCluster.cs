@@ -20,15 +20,15 @@ namespace KvStore.Node;
 internal static class ForcedCluster
 {
     /// <summary>Applies the rest of the log to the store and removes all other members. The result is durable when this returns.</summary>
-    /// <returns>False if the member was already alone.</returns>
-    public static bool Begin(WalRecovery recovered, StartingApplier starting, IOrderedStore store, StoreCatalog catalog, NodeOptions options)
+    public static Former Begin(WalRecovery recovered, StartingApplier starting, IOrderedStore store, StoreCatalog catalog, NodeOptions options)
     {
         var applier = starting.Applier;
         var passedOver = ApplyAll(recovered, starting, options);
         var change = Change(recovered.Identity.Member, applier.Cluster.Members);
         var isChanged = change.Steps.Count > 0 || applier.Cluster.Members.IsJoint;
+        var former = new Former(applier.State, applier.Cluster.Members, isChanged);
         if (!isChanged && !passedOver)
-            return false;
+            return former;
         // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets the store,
         // and never one of the skipped entries.
         var entry = new LogEntry(
@@ -42,7 +42,7 @@ internal static class ForcedCluster
         starting.Commit();
         // Flush the store before the log starts after this entry (N-1).
         store.Flush();
-        return isChanged;
+        return former;
     }
 
     /// <returns>True if the log has uncommitted membership changes, which are skipped.</returns>
@@ -80,7 +80,7 @@ internal static class ForcedCluster
     private static MembershipCommand Change(MemberId self, MemberTable members)
     {
         if (members.Find(self) is not { } own)
-            throw new StorageException(StorageFailure.Corrupt, $"member {self} was removed from the cluster, so --force-new-cluster cannot use its data");
+            throw new StorageException(StorageFailure.Corrupt, $"member {self} was removed from the cluster or never joined it, so its data cannot begin a new one; use another member's");
         var change = new MembershipCommand { Forced = true };
         if (own.IsLearner)
             change.Steps.Add(new MembershipStep { Kind = MembershipStep.Types.Kind.Promote, Member = own.ToRecord() });
@@ -92,4 +92,10 @@ internal static class ForcedCluster
 
         return change;
     }
+
+    /// <summary>The old cluster at the end of the log.</summary>
+    /// <param name="Last">The last entry.</param>
+    /// <param name="Members">They include this member.</param>
+    /// <param name="HadOthers">False if this member was already alone.</param>
+    public sealed record Former(AppliedState Last, MemberTable Members, bool HadOthers);
 }

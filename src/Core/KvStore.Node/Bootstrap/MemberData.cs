@@ -42,6 +42,6 @@ public static class MemberData
         throw new StorageException(
             StorageFailure.NotFound,
             $"{options.WalDirectory}: the log is missing, but the store in {options.StoreDirectory} has {describeStore()}: "
-            + "later entries are lost; put the log back (is its disk mounted?), restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+            + "later entries are lost; put the log back (is its disk mounted?), or " + Remedies.Rejoin);
     }
 }

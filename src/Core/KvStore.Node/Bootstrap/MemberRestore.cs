@@ -36,10 +36,13 @@ internal sealed record MemberRestore
     /// <summary>True if there was no log before this start.</summary>
     public required bool IsNew { get; init; }
 
-    /// <summary>True if --force-new-cluster has removed other members.</summary>
-    public required bool WasForced { get; init; }
+    /// <summary>Null unless this start has forced a new cluster.</summary>
+    public required ForcedCluster.Former? Former { get; init; }
 
-    public static MemberRestore Open(NodePlatform platform, NodeOptions options, BootstrapPlan plan, Func<OpenStore, Applier> makeApplier)
+    /// <summary>True if --force-new-cluster has removed other members.</summary>
+    public bool WasForced => Former is { HadOthers: true };
+
+    public static MemberRestore Open(StartPlatform platform, NodeOptions options, BootstrapPlan plan, Func<OpenStore, Applier> makeApplier)
     {
         MakeDirectories(platform.Files, options);
         // Open the log in parallel to the store, which takes longer. They depend on each other only after both are read.
@@ -61,7 +64,7 @@ internal sealed record MemberRestore
                 throw new StorageException(
                     StorageFailure.NotFound,
                     $"{options.StoreDirectory}: the log has entries, but the store is missing; "
-                    + "put the store back (is its disk mounted?), restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+                    + "put the store back (is its disk mounted?), or " + Remedies.Rejoin);
             }
 
             ordered = platform.Stores.Open(catalog.Current);
@@ -77,11 +80,11 @@ internal sealed record MemberRestore
             // The store was replaced by an older one. The entries before the mark may now be removed at any time (N-1).
             if (isBeforeMark)
                 ordered.Flush();
-            var wasForced = false;
+            ForcedCluster.Former? former = null;
             if (IsBlank(recovered) && applier.State.Index == LogIndex.Zero && plan.IsFounder)
                 recovered = FoundingLog.Write(log, recovered, plan.Members);
             else if (options.ForcesNewCluster)
-                wasForced = ForcedCluster.Begin(recovered, starting, ordered, catalog, options);
+                former = ForcedCluster.Begin(recovered, starting, ordered, catalog, options);
             var raft = Join(log, recovered, applier, catalog, options);
             catalog.LogHasBegun();
             catalog.RemoveLeftBehind();
@@ -94,7 +97,7 @@ internal sealed record MemberRestore
                 Applier = applier,
                 Raft = raft,
                 IsNew = isNew,
-                WasForced = wasForced,
+                Former = former,
             };
         }
         catch
@@ -150,13 +153,13 @@ internal sealed record MemberRestore
     /// <summary>
     /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the result to wait for the log.
     /// </summary>
-    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(NodePlatform platform, NodeOptions options, BootstrapPlan plan, bool isNew)
+    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(StartPlatform platform, NodeOptions options, BootstrapPlan plan, bool isNew)
     {
         // An existing log contains its own identity. The plan's identity is only for a member without a log.
         var identity = isNew && !plan.IsRestart ? new WalIdentity(plan.Cluster, plan.Self) : null;
         var held = WriteAheadLog.Hold(platform.Files, options.WalDirectory);
         (WriteAheadLog, WalRecovery) opened = default;
-        var wait = platform.Lanes.Beside("open log", () =>
+        var wait = platform.Beside("open log", () =>
         {
             var log = WriteAheadLog.Open(platform.Files, options.WalDirectory, options.Wal with { Identity = identity }, platform.Trace, out var recovered, held);
             opened = (log, WithoutUnspokenEntries(recovered));
@@ -194,7 +197,7 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the store ends at entry {index} of term {term}, but in the log that entry has term {log.TermAt(index)}: they do not belong together; "
-                + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+                + Remedies.Rejoin);
         }
 
         while (applier.State.Index.Next >= log.FirstIndex && applier.State.Index < recovered.Start.Index)
@@ -216,7 +219,7 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the store ends at entry {store.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing; "
-                + "restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+                + Remedies.Rejoin);
         }
 
         return Reaches(recovered, store.Index, store.Term) ? recovered : recovered with { Entries = [] };
@@ -246,7 +249,7 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"{options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {options.StoreDirectory} has data up to entry {applied}: "
-                + "entries of the log are lost; restore from a snapshot, or remove the member from the cluster and add it again with an empty data directory");
+                + "entries of the log are lost; " + Remedies.Rejoin);
         }
 
         // This member has acknowledged nothing in that term, so it cannot have voted in it.
@@ -274,3 +277,6 @@ internal sealed record MemberRestore
         return offset < (ulong)recovered.Entries.Count && recovered.Entries[(int)offset].Term == term;
     }
 }
+
+/// <summary>The parts of <see cref="NodePlatform"/> that opening a member's data needs. Tools have no others.</summary>
+internal sealed record StartPlatform(IFileSystem Files, IOrderedStoreProvider Stores, ITraceSink Trace, Func<string, Action, Action> Beside, IChangeObserver? Changes);

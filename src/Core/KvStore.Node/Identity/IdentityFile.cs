@@ -33,8 +33,7 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
             return Introduction.Parser.ParseFrom(bytes[..^SumBytes]);
         throw new StorageException(
             StorageFailure.Corrupt,
-            $"{Path}: the file is damaged: its checksum does not match; remove the member from the cluster and add it again with an empty "
-            + "data directory, or, if no other member is left, delete this file and start with --force-new-cluster");
+            $"{Path}: the file is damaged: its checksum does not match; {Remedies.Rejoin}");
     }
 
     /// <summary>The file is durable when this returns. After a failure, the old or the new file is there.</summary>

@@ -73,23 +73,23 @@ public sealed class DisasterTests(Releases releases)
         await room.ShellAsync(LoseData, on: 3);
         await room.FailAsync("kvctl --command-timeout 1s put never there");
 
-        // Step 3 on a machine without data, where a refused start has left its empty directory.
+        // Step 2 on a machine without data, where a refused start has left its empty directory.
         await room.ShellAsync("install -d -o kvstore -m 700 /var/lib/kvstore/data", on: 2);
         await room.FailBlockAsync("quorum-lost", on: 2);
-        (await room.ShellAsync("cat /etc/kvstore/kvstore.env", on: 2)).Should().NotContain("FORCE_NEW_CLUSTER");
         await room.ClearAsync(2);
 
-        // Step 2 on the chosen machine. Its member was restarted, and is not ready without a majority.
+        // The chosen machine. Its member was restarted, and is not ready without a majority.
         await room.ShellAsync("systemctl stop kvstore; systemctl start --no-block kvstore", on: 1);
         await room.UntilAsync("[ $(systemctl show -P MainPID kvstore) != 0 ]", on: 1);
         (await room.FailBlockAsync("clear-machine", on: 1)).Should().Be("activating\n");
 
+        await room.FailBlockAsync("quorum-lost", on: 1);
+        (await room.RunBlockAsync("quorum-look", on: 1)).Should().Contain("would change: ");
         await room.KillBlockAsync("quorum-lost", on: 1, count: 2);
         await room.RunBlockAsync("quorum-lost", on: 1);
-        await room.RunBlockAsync("quorum-unset", on: 1);
         await room.AddMemberAsync(2);
         await room.AddMemberAsync(3);
-        // The next start does not force a new cluster again.
+        // The next start does not make a cluster of one again.
         await room.RunBlockAsync("start-again", on: 1);
         (await room.VotersAsync()).Should().Be("member1 member2 member3");
     }

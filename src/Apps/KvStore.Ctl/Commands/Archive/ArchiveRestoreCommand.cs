@@ -34,8 +34,8 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             var plan = await FoundingFlags.PlanAsync(target, call.Stopping).ConfigureAwait(false);
             if (target.Replaces)
             {
-                var replacement = new DataReplacement(call, plan, target.Directories);
-                await Outcome.ReportAsync(call, () => OpenedArchive.WithAsync(call, 1, archive => new ArchiveRestoreCommand(call, archive, bump).Replace(replacement)))
+                var replacement = new DataReplacement(call, target.Directories);
+                await Outcome.ReportAsync(call, () => OpenedArchive.WithAsync(call, 1, archive => new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)))
                     .ConfigureAwait(false);
                 return;
             }
@@ -94,11 +94,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         FormattableString.Invariant($"--history {ArchiveNames.Folder(archive.Reader.History)} --to-index {index} --bump-revision {bump}");
 
     /// <summary>A run can know that it is repeated only if it has the flags that an earlier one printed.</summary>
-    private Outcome Replace(DataReplacement replacement)
+    private Outcome Replace(DataReplacement replacement, BootstrapPlan plan)
     {
         var same = givenBump > 0 && call.Line.IsGiven("--to-index") ? SameFlags((ulong)call.Line.GetValue<long>("--to-index"), givenBump.Value) : null;
         RestoredData Data(Revision revision) => new(revision, _bump > 0 ? SameFlags() : null);
-        var outcome = replacement.Run(same, () => Data(Verify()), store => Data(Fill(store)));
+        var outcome = replacement.Run(plan, same, () => Data(Verify()), store => Data(Fill(store)));
         call.Output.Write((same ?? SameFlags()) + "\n");
         return outcome;
     }
@@ -182,7 +182,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         givenBump is null ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history))) : Revision.Zero;
 
     private long ChooseBump(Revision highest, ArchivePosition reached) =>
-        _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached, call.Environment.Time.GetUtcNow().UtcDateTime);
+        _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached.Revision, call.Environment.Time.GetUtcNow().UtcDateTime);
 
     private string Restored(Revision revision) => $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");
 }

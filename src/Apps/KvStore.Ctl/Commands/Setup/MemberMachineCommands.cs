@@ -1,4 +1,5 @@
 using System.Runtime.Versioning;
+using KvStore.Node;
 using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
@@ -95,11 +96,13 @@ internal static class MemberMachineCommands
         using var directory = new ConfigDirectory(call);
         // A forced start is for one time. Repeated, it would remove the members that were added since.
         var settings = undoes
-            ? EnvironmentFile.Read(directory.KeptSettingsPath).With("ETCD_FORCE_NEW_CLUSTER", null)
+            ? EnvironmentFile.Read(directory.KeptSettingsPath).With(MemberSettings.ForceVariable, null)
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
-        if (settings.Text == directory.Settings.Text)
-            return Outcome.Unchanged($"{directory.SettingsPath} has these settings");
         var (before, after) = (new MemberSettings(directory.Settings), new MemberSettings(settings));
+        var mark = new ForceMark(new OsFileSystem(), after.Directories);
+        var arms = after.IsForced && changes.Exists(static change => change.Name == MemberSettings.ForceVariable) && mark.IsSpent;
+        if (settings.Text == directory.Settings.Text && !arms)
+            return Outcome.Unchanged($"{directory.SettingsPath} has these settings");
         after.RefuseConfigFile(directory.SettingsPath);
         if ((before.HasStore && !after.HasStore) || (before.HasLog && !after.HasLog) || (before.HasData && after.Name != before.Name))
         {
@@ -108,11 +111,14 @@ internal static class MemberMachineCommands
                 + "to move the data, stop the member and copy it first");
         }
 
+        directory.OutdatedWarning = arms ? ForceMark.Ignored : null;
         // The way back must stay open even if the old settings have a fault that the member ran with.
         if (!undoes)
             directory.Change(settings, new Dictionary<string, string>());
         else if (!Outcome.IsDryRun(call))
             directory.WriteSettings(settings, keptAs: directory.SettingsPath + ".undone");
+        if (arms && !Outcome.IsDryRun(call))
+            mark.Arm();
         return Outcome.Changed($"{directory.SettingsPath}; the member reads it at its next start");
     }
 

@@ -1,0 +1,50 @@
+using KvStore.Node;
+using KvStore.Platform.Linux;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// A copy of a stopped member's log and store that may be opened and changed. It lies in the data directory until it is disposed. The tables
+/// of the store never change, so it only links to them. The caller must keep the member from starting.
+/// </summary>
+internal sealed class WorkingCopy : IDisposable
+{
+    private readonly OsFileSystem _files = new();
+
+    public WorkingCopy(NodeOptions member)
+    {
+        Directories = new NodeOptions { DataDirectory = member.DataDirectory + "/recovering" };
+        // A run that was killed may have left one.
+        Dispose();
+        try
+        {
+            Copy(member.WalDirectory, Directories.WalDirectory);
+            Copy(member.StoreDirectory, Directories.StoreDirectory);
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    public NodeOptions Directories { get; }
+
+    public void Dispose() => _files.DeleteDirectory(Directories.DataDirectory);
+
+    private void Copy(string from, string to)
+    {
+        _files.CreateDirectory(to);
+        // Closing a file would give up this process's lock on it.
+        foreach (var name in _files.List(from).Where(static name => name is not ("LOCK" or "lost+found")))
+        {
+            var (source, target) = (Path.Combine(from, name), Path.Combine(to, name));
+            if (Directory.Exists(source))
+                Copy(source, target);
+            else if (name.EndsWith(".sst", StringComparison.Ordinal))
+                File.CreateSymbolicLink(target, source);
+            else
+                File.Copy(source, target);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// All that a stopped member has, as the source of a new cluster: its store, with every entry of its log applied as by <see cref="ForcedCluster"/>.
+/// Opening changes the files, so give it a copy.
+/// </summary>
+public sealed class RecoveredData : IDisposable
+{
+    /// <summary>The size of one write. Large enough to make writes cheap, and small compared to a memory table.</summary>
+    private const int BatchBytes = 1 << 20;
+
+    private readonly MemberRestore _restored;
+    private readonly ForcedCluster.Former _former;
+    private readonly StoreBatch _batch = new();
+
+    private RecoveredData(MemberRestore restored, ForcedCluster.Former former) => (_restored, _former) = (restored, former);
+
+    public ClusterId Cluster => _restored.Identity.Cluster;
+
+    public Member Self => _former.Members.Find(_restored.Identity.Member)!;
+
+    /// <summary>The members of the old cluster, with this one.</summary>
+    public IReadOnlyCollection<Member> Members => _former.Members.Members;
+
+    /// <summary>The last entry. Of two members, the one with the higher term, and then the higher index, has the newer data.</summary>
+    public AppliedState Last => _former.Last;
+
+    public Revision Revision => _restored.Store.Mvcc.Writer.Current;
+
+    public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
+
+    public IOrderedStore Store => _restored.Store.Store;
+
+    /// <summary>True if a restore or a recovery has made this a cluster of one, and the member has not run since.</summary>
+    public bool IsUnusedRestore => Members.Count == 1 && Last.Term == FoundingLog.Term && _restored.Applier.Cluster.Id != default;
+
+    /// <exception cref="StorageException">The data is damaged, or its member was removed.</exception>
+    public static RecoveredData Open(IFileSystem files, IOrderedStoreProvider stores, NodeOptions copy)
+    {
+        static Action AtOnce(string name, Action work)
+        {
+            work();
+            return static () => { };
+        }
+
+        var restored = MemberRestore.Open(
+            new StartPlatform(files, stores, NoTrace.Instance, AtOnce, Changes: null), copy with { ForcesNewCluster = true }, BootstrapPlan.Restart,
+            store => new Applier(store.Mvcc, store.Store, copy.Applier, NoTrace.Instance));
+        return new RecoveredData(restored, restored.Former!);
+    }
+
+    /// <summary>Writes keys, leases, users and limits to an empty store, as a restore does. Members and alarms belong to the old cluster.</summary>
+    /// <param name="store">The caller must flush it.</param>
+    /// <param name="revision">At least <see cref="Revision"/>. If it is higher, all lower revisions are compacted.</param>
+    /// <param name="onStep">Called often. It may throw to end the work.</param>
+    public void Fill(IOrderedStore store, Revision revision, Action onStep)
+    {
+        Check.That(revision >= Revision && revision <= StoredRevisions.RevisionMax, "a recovery keeps or raises the revision");
+        var scratch = new ByteWriter();
+        using (var scan = StoredRevisions.Scan(Store))
+        {
+            while (scan.MoveNext())
+            {
+                var place = StoredRevisions.PlaceOf(scan.Key);
+                if (StoredRevisions.TryPut(_batch, place, StoredRevisions.IsTombstone(scan.Value), scan.Value, scratch, out _) is { } wrong)
+                    throw new StorageException(StorageFailure.Corrupt, $"the store is damaged at revision {place}: {wrong}");
+                WriteWhenFull(store, onStep);
+            }
+        }
+
+        CopyTable(StateTables.Leases[0], store, onStep);
+        CopyTable(StateTables.Orphans[0], store, onStep);
+        // With the roles, the state of authentication and the limits.
+        CopyTable(StateTables.Users[0], store, onStep);
+        var (scheduled, finished) = StoredRevisions.ReadCompaction(Store);
+        StoredRevisions.PutCompaction(_batch, revision > Revision ? revision : scheduled, finished);
+        store.Write(_batch);
+        _batch.Clear();
+    }
+
+    public void Dispose()
+    {
+        Store.Dispose();
+        _restored.Log.Dispose();
+    }
+
+    private void CopyTable(byte table, IOrderedStore store, Action onStep)
+    {
+        using var scan = Store.Scan([table], [(byte)(table + 1)]);
+        while (scan.MoveNext())
+        {
+            _batch.Put(scan.Key, scan.Value);
+            WriteWhenFull(store, onStep);
+        }
+    }
+
+    private void WriteWhenFull(IOrderedStore store, Action onStep)
+    {
+        if (_batch.Length < BatchBytes)
+            return;
+        store.Write(_batch);
+        _batch.Clear();
+        onStep();
+    }
+}

@@ -1,0 +1,202 @@
+using System.Text.Json;
+using KvStore.Grpc.Client;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>The ways to go on after a majority is lost, with real processes: --force-new-cluster, and `kvctl member recover`.</summary>
+[Trait("Tier", "e2e")]
+public sealed class RecoveryTests : IDisposable
+{
+    private readonly TestFolder _folder = new();
+    private readonly ServerProcess[] _members;
+    private readonly HashSet<ServerProcess> _started = [];
+
+    public RecoveryTests() =>
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ => ["--heartbeat-interval", "50", "--election-timeout", "500"]);
+
+    public void Dispose()
+    {
+        foreach (var member in _started)
+            member.Dispose();
+        _folder.Dispose();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task ForgottenFlag_IsIgnored_UntilAStartWithoutIt(bool byEarlierRelease)
+    {
+        await KillAsync(await StartAsync(_members));
+        var forced = _members[0].With("--force-new-cluster");
+        await StartAsync(forced);
+        var others = await AddOthersAsync(forced);
+        await forced.TerminateAsync();
+        if (byEarlierRelease)
+            File.Delete(Path.Combine(DirectoryOf(forced), "member/forced"));
+        await UntilPutAsync(others[0], "acknowledged");
+
+        await StartAsync(forced);
+        forced.Process.Errors.Should().Contain("--force-new-cluster is ignored");
+        (await GetAsync(forced)).Value.Should().Be("acknowledged");
+        (await NamesAsync(forced)).Should().Be("m1 m2 m3");
+
+        await KillAsync([forced, .. others]);
+        await KillAsync(await StartAsync([_members[0]], "opened the member"));
+        await StartAsync(forced);
+        (await NamesAsync(forced)).Should().Be("m1");
+    }
+
+    [Fact]
+    public async Task Flag_ThatIsConfiguredAnew_ActsAgain()
+    {
+        await KillAsync(await StartAsync(_members));
+        var forced = _members[0].With("--force-new-cluster");
+        await StartAsync(forced);
+        await KillAsync([forced, .. await AddOthersAsync(forced)]);
+        var settings = Directory.CreateDirectory(_folder.Combine("etc")).FullName;
+        await File.WriteAllTextAsync(Path.Combine(settings, "kvstore.env"), $"ETCD_NAME=m1\nETCD_DATA_DIR={DirectoryOf(forced)}\nETCD_FORCE_NEW_CLUSTER=true\n");
+        string[] configure = ["member", "configure", "--config-dir", settings, "ETCD_FORCE_NEW_CLUSTER=true"];
+
+        (await CtlAsync([.. configure, "--dry-run"])).Output.Should().StartWith("would change: ");
+        (await CtlAsync(configure)).Output.Should().StartWith("changed: ");
+        (await CtlAsync(configure)).Output.Should().StartWith("unchanged: ");
+        await StartAsync(forced);
+        (await NamesAsync(forced)).Should().Be("m1");
+    }
+
+    [Fact]
+    public async Task CopiesOfDifferentMoments_AreRefusedWithAWayOut_ThatWorks()
+    {
+        var (old, newest) = (_members[0], _members[2]);
+        await StartAsync(old, _members[1]);
+        await UntilPutAsync(old, "first");
+        await old.KillAsync();
+        await ShellAsync($"cp -a {DirectoryOf(old)} copy");
+        await StartAsync(old);
+        for (var i = 0; i < 5; i++)
+            await UntilPutAsync(old, "acknowledged");
+        // The third member hears how far the first one is when they connect, and stores that before it takes part.
+        await _members[1].KillAsync();
+        await StartAsync(newest);
+        var (_, seen) = await GetAsync(newest);
+        await KillAsync([old, newest]);
+        await ShellAsync($"rm -r {DirectoryOf(old)}; mv copy {DirectoryOf(old)}");
+
+        await StartAsync([newest, old], "opened the member");
+        await old.UntilLoggedAsync("is an older copy");
+        old.Process.Errors.Should().Contain("no majority").And.Contain("kvctl member recover");
+        (await RecoverAsync(newest, "--dry-run")).Errors.Should().Contain("a running member uses");
+        await newest.KillAsync();
+
+        Task<string> SumsAsync(string below) => ShellAsync($"cd {DirectoryOf(newest)}/{below}; find . -type f | sort | xargs cksum");
+        var before = await SumsAsync("");
+        var shown = await RecoverAsync(newest, "--dry-run");
+        shown.Output.Should().StartWith("would change: ");
+        shown.Errors.Should().MatchRegex($"other members: (m1, m2|m2, m1)\nlast entry: +term \\d+, index \\d+\nrevision: +{seen}\n");
+        (await SumsAsync("")).Should().Be(before);
+        (await RecoverAsync(newest)).Output.Should().MatchRegex("^changed: .*; the old data is in .*/before-");
+        (await SumsAsync("before-*")).Should().Be(before);
+        (await RecoverAsync(newest)).Output.Should().StartWith("unchanged: ");
+
+        await StartAsync([_members[1]], "opened the member");
+        await StartAsync(newest);
+        var (value, revision) = await GetAsync(newest);
+        (value, await NamesAsync(newest)).Should().Be(("acknowledged", "m3"));
+        revision.Should().BeGreaterThan(seen + 1_000_000_000);
+        (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"])).Errors.Should().Contain("has been compacted");
+    }
+
+    [Fact]
+    public async Task Recover_WithoutABump_KeepsAllThatClientsCanSee_AndNewMembersJoin()
+    {
+        await StartAsync(_members);
+        var member = _members[0];
+        await UntilPutAsync(member, "compacted");
+        var at = string.Join(' ', [Checkout.Ctl, .. CtlWords.At(member.Endpoint)]);
+        await ShellAsync($"""
+            {at} put k old; {at} put k new --lease $({at} lease grant 600 | cut -d' ' -f2); {at} put gone 1; {at} del gone; {at} compaction --physical 3
+            {at} role add reader; {at} role grant-permission reader read k; {at} user add alice:wonder; {at} user grant-role alice reader
+            {at} limit set /team/ --keys 5
+            """);
+        var state = $"""
+            {at} get k --rev 3; {at} get k -w fields | grep -E 'Revision|Lease'; {at} lease list; {at} endpoint hashkv; {at} user get alice --detail; {at} limit list
+            {at} auth status
+            """;
+        var before = await ShellAsync(state);
+        await KillAsync(_members);
+
+        (await RecoverAsync(member, "--bump-revision", "9223372036854775807")).Errors.Should().Contain("cannot be raised that far");
+        (await RecoverAsync(member, "--bump-revision", "0")).Output.Should().StartWith("changed: ");
+        await StartAsync(member);
+        (await ShellAsync(state)).Should().Be(before);
+        (await GetAsync((await AddOthersAsync(member))[1])).Value.Should().Be("new");
+    }
+
+    private static Task KillAsync(ServerProcess[] members) => Task.WhenAll(members.Select(static member => member.KillAsync()));
+
+    private static Task<ProcessResult> CtlAsync(string[] words) =>
+        ChildProcess.RunAsync(Checkout.Ctl, words, environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! });
+
+    private static async Task UntilSucceedsAsync(ServerProcess member, params string[] words)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
+        while ((await CtlAsync([.. CtlWords.At(member.Endpoint), .. words])).ExitCode != 0)
+            await poll.WaitForNextTickAsync(timeout.Token);
+    }
+
+    private static Task UntilPutAsync(ServerProcess member, string value) => UntilSucceedsAsync(member, "put", "k", value);
+
+    private static async Task<(string Value, long Revision)> GetAsync(ServerProcess member)
+    {
+        using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions());
+        var answer = await channel.GetAsync("k");
+        return (answer.Kvs.Single().Value.ToStringUtf8(), answer.Header.Revision);
+    }
+
+    private static async Task<string> NamesAsync(ServerProcess member)
+    {
+        using var listed = JsonDocument.Parse((await CtlAsync([.. CtlWords.At(member.Endpoint), "member", "list", "-w", "json"])).Output);
+        return string.Join(' ', listed.RootElement.GetProperty("members").EnumerateArray().Select(static one => one.GetProperty("name").GetString()).Order(StringComparer.Ordinal));
+    }
+
+    private static Task<ProcessResult> RecoverAsync(ServerProcess member, params string[] flags) =>
+        CtlAsync(["member", "recover", "--data-dir", DirectoryOf(member), .. flags]);
+
+    private static string DirectoryOf(ServerProcess member) => member.Arguments.SkipWhile(static word => word != "--data-dir").ElementAt(1);
+
+    private Task<ServerProcess[]> StartAsync(params ServerProcess[] members) => StartAsync(members, "ready to serve client requests");
+
+    private async Task<ServerProcess[]> StartAsync(ServerProcess[] members, string untilLogged)
+    {
+        _started.UnionWith(members);
+        Array.ForEach(members, static member => member.Start());
+        await Task.WhenAll(members.Select(member => member.UntilLoggedAsync(untilLogged)));
+        return members;
+    }
+
+    /// <summary>The second and the third member join the first, with empty directories.</summary>
+    private async Task<ServerProcess[]> AddOthersAsync(ServerProcess first)
+    {
+        static string Url(ServerProcess member) => FormattableString.Invariant($"http://127.0.0.1:{member.PeerPort}");
+
+        var joined = new List<ServerProcess>();
+        foreach (var member in _members[1..])
+        {
+            Directory.Delete(DirectoryOf(member), recursive: true);
+            await UntilSucceedsAsync(first, "member", "add", member.Name, "--peer-urls", Url(member));
+            var cluster = string.Join(',', _members.Take(joined.Count + 2).Select(static one => $"{one.Name}={Url(one)}"));
+            joined.AddRange(await StartAsync(member.With("--initial-cluster", cluster, "--initial-cluster-state", "existing")));
+        }
+
+        return [.. joined];
+    }
+
+    private async Task<string> ShellAsync(string commands)
+    {
+        var result = await ChildProcess.RunAsync("bash", ["-ec", $"cd '{_folder.Path}'\n{commands}"]);
+        result.ExitCode.Should().Be(0, result.Errors);
+        return result.Output;
+    }
+}
