@@ -16,7 +16,7 @@ auth:
   users:
     "007": {}
     shop: {/shop/: readwrite, "- $(KVCTL_KEY) $$ '\"; é\n#": read}
-archive: {url: "s3://bucket/a?region=x&endpoint=https://s3.example", retention: 0, keySecret: key, credentialsSecret: s3}
+archive: {url: "s3://bucket/a?region=x&endpoint=https://s3.example", retention: 0, keySecret: key, credentialsSecret: s3, caSecret: s3-ca}
 monitoring: {serviceMonitor: true, rules: true, dashboard: true, labels: {release: "null"}}
 nodeSelector: {disk: "1"}
 tolerations: [{operator: Exists}]

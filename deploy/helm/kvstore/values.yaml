@@ -55,6 +55,8 @@ archive:
   keySecret: ""
   # A Secret whose keys become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   credentialsSecret: ""
+  # A Secret with the key `ca.crt`: the private CA of the storage, which members trust besides the public ones.
+  caSecret: ""
   # A claim that all members can write to. It is mounted at /archive.
   claimName: ""
 

@@ -64,6 +64,17 @@ public sealed class HelmChartTests
     }
 
     [Fact]
+    public async Task CaOfTheArchive_IsMountedWhereMembersLookForIt_WithoutItsKey()
+    {
+        var pod = (await RenderAsync("kvstore", Everything))["StatefulSet/kvstore"]["spec"]["template"]["spec"];
+        static YamlNode Named(YamlNode list, string name) => ((YamlSequenceNode)list).Single(item => item["name"].ToString() == name);
+
+        Named(pod["containers"][0]["volumeMounts"], "archive-ca")["mountPath"].ToString().Should().Be(Named(pod["containers"][0]["env"], "SSL_CERT_DIR")["value"].ToString());
+        var secret = Named(pod["volumes"], "archive-ca")["secret"];
+        (secret["secretName"].ToString(), ((YamlSequenceNode)secret["items"]).Single()["key"].ToString()).Should().Be(("s3-ca", "ca.crt"));
+    }
+
+    [Fact]
     public async Task OwnCertificates_HaveTheNameOfThePeerPort_OnlyForMembers()
     {
         var objects = await RenderAsync("kvstore", "--set=tls.extraAddresses={10.0.0.9}");

@@ -58,6 +58,9 @@ spec:
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
             {{- include "kvstore.clientFiles" . | nindent 12 }}
+            {{- if $archive.caSecret }}
+            - {name: SSL_CERT_DIR, value: /certs/archive}
+            {{- end }}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -91,6 +94,9 @@ spec:
             {{- if $archive.keySecret }}
             - {name: archive-key, mountPath: /keys, readOnly: true}
             {{- end }}
+            {{- if $archive.caSecret }}
+            - {name: archive-ca, mountPath: /certs/archive, readOnly: true}
+            {{- end }}
             {{- if $archive.claimName }}
             - {name: archive, mountPath: /archive}
             {{- end }}
@@ -104,6 +110,10 @@ spec:
         {{- with $archive.keySecret }}
         - name: archive-key
           secret: {secretName: {{ toJson . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with $archive.caSecret }}
+        - name: archive-ca
+          secret: {secretName: {{ toJson . }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- with $archive.claimName }}
         - name: archive
