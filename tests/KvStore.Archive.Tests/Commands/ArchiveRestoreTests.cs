@@ -37,6 +37,12 @@ public sealed class ArchiveRestoreTests(ArchivingMember member) : IClassFixture<
         (await member.SucceedAsync("archive", "revert", url, "--history", old.History, "--prefix", "cluster", "--to-revision", $"{old.Revision}", "--dry-run",
             "--endpoints", members[0].Endpoint)).Should().Be("change \"cluster\"\n", "the cluster continues that history");
 
+        await clients[0].Kv.PutAsync("cluster", "mistake");
+        string[] revert = ["archive", "revert", url, "--prefix", "cluster", "--endpoints", members[0].Endpoint];
+        (await member.SucceedAsync([.. revert, "--to-revision", $"{answer.Header.Revision}"])).Should().Be("change \"cluster\"\n", "it takes the cluster's own history");
+        (await member.CtlAsync([.. revert, "--to-time", time])).Errors.Should().Contain("is before the archive begins").And.EndWith($"--history can choose {old.History}\n");
+        (await member.CtlAsync([.. revert, "--to-time", time, "--other-cluster"])).Errors.Should().Contain("has several histories");
+
         // The first of these archives knows of the first restore, and the second does not.
         foreach (var source in new[] { url, member.Url })
         {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using KvStore.Client;
 using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
@@ -33,23 +34,65 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     }
 
     [Fact]
-    public async Task KeyChangedMeanwhile_EndsTheRevert_WhichSaysHowFarItGot_AndCanBeRunAgain()
+    public async Task KeysChangedMeanwhile_AreNamedAndLeft_AndAllOthersComeBack()
     {
-        for (var i = 0; i < 150; i++)
-            await member.Client.Kv.PutAsync($"many/{i:d3}", "old");
-        var revision = (await member.Client.Maintenance.StatusAsync()).Header.Revision.ToString(CultureInfo.InvariantCulture);
-        await RunAsync("del --prefix many/");
-        await Until.ArchivedAsync(member.Client);
-        using var output = new InterferingOutput(() => member.Client.Kv.PutAsync("many/040", "theirs").GetAwaiter().GetResult());
+        var revert = await DeleteManyAsync("many/");
+        using var output = new InterferingOutput(() => RunAsync("put many/040 theirs", "put many/041 theirs", "put many/069 theirs"));
 
-        var first = await member.CtlAsync(output, "archive", "revert", member.Url, "--prefix", "many/", "--to-revision", revision);
+        var first = await member.CtlAsync(output, revert);
 
         first.ExitCode.Should().Be(1);
-        first.Errors.Should().Match("Error: \"many/040\" was changed by somebody else meanwhile; reverted 32 of 150 keys; to go on, run the command again with --to-index *");
+        first.Output.Should().Contain("busy \"many/040\" (changed by somebody else meanwhile)\n");
+        first.Errors.Should().Match("reverted to *: 67 created, 0 changed, 0 deleted\nError: reverted 67 of 70 keys; changed by somebody else meanwhile, "
+            + "and left so: \"many/040\", \"many/041\", \"many/069\"; leave such keys out with --exclude, or stop their writers * --to-index *");
+        string[] again = [.. revert[..^2], "--to-index", first.Errors.Trim().Split(' ')[^1]];
+        (await member.SucceedAsync([.. again, "--exclude", "many/04"])).Should().Be("change \"many/069\"\n");
         (await member.SucceedAsync("get", "many/040", "--print-value-only")).Should().Be("theirs\n");
-        string[] again = ["archive", "revert", member.Url, "--prefix", "many/", "--to-index", first.Errors.Trim().Split(' ')[^1]];
-        (await member.SucceedAsync(again)).Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().HaveCount(118);
-        (await member.SucceedAsync(again)).Should().BeEmpty();
+    }
+
+    [Fact]
+    public async Task ExcludedKeys_AreNeitherCreatedNorChangedNorDeleted_AndAnExclusionWithoutKeysIsWarnedOf()
+    {
+        await RunAsync("put ex/in old", "put ex/out/changed old", "put ex/gone old");
+        var revision = (await member.Client.Maintenance.StatusAsync()).Header.Revision.ToString(CultureInfo.InvariantCulture);
+        await RunAsync("put ex/in new", "put ex/out/changed new", "del ex/gone", "put ex/out/newer new");
+        await Until.ArchivedAsync(member.Client);
+
+        var result = await member.CtlAsync(
+            "archive", "revert", member.Url, "--prefix", "ex/", "--to-revision", revision, "--delete-newer", "--exclude", "ex/out/", "--exclude", "ex/gone", "--exclude", "in");
+
+        (result.ExitCode, result.Output).Should().Be((0, "change \"ex/in\"\n"));
+        result.Errors.Split('\n').Should().ContainSingle(line => line.Contains("--exclude matches no key", StringComparison.Ordinal)).Which.Should().Contain("\"exclude\":\"in\"");
+    }
+
+    [Theory]
+    [InlineData("ended/", "--without-lease=false", "skip \"ended/040\" (its lease is gone)\n", 69)]
+    [InlineData("freed/", "--without-lease", "create \"freed/040\" (without its lease, which is gone)\n", 70)]
+    public async Task LeaseThatEndsMeanwhile_HoldsUpNoOtherKey(string prefix, string flag, string line, int keys)
+    {
+        var lease = await GrantAsync();
+        var revert = await DeleteManyAsync(prefix, $"put {prefix}040 old --lease {lease}");
+        using var output = new InterferingOutput(() => RunAsync($"lease revoke {lease}"));
+
+        var result = await member.CtlAsync(output, [.. revert, flag]);
+
+        result.ExitCode.Should().Be(0, result.Errors);
+        result.Output.Should().Contain(line);
+        (await member.Client.Kv.CountAsync(KeyRange.Prefix(prefix))).Should().Be(keys);
+    }
+
+    [Fact]
+    public async Task Error_AdvisesToRunAgain_OnlyIfItsCauseMayPass()
+    {
+        var revert = await DeleteManyAsync("full/");
+        await RunAsync("limit set full/ --keys 20");
+        (await member.CtlAsync(revert)).Errors.Should().Match("Error: *reverted 16 of 70 keys (--to-index *until that cause is removed\n").And.NotContain("again");
+
+        await using var other = new ArchivingMember();
+        await other.InitializeAsync();
+        using var output = new InterferingOutput(other.Server.KillAsync);
+        (await other.CtlAsync(output, [.. revert, "--other-cluster", "--command-timeout", "10s"])).Errors.Should()
+            .Match("*reverted 16 of 70 keys; to go on, run the command again with --to-index *");
     }
 
     [Fact]
@@ -209,6 +252,18 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
         (await member.CtlAsync("archive", "list", member.Url + "-other")).Should().Be(new ProcessResult(1, "", $"Error: {member.Url}-other has no archive\n"));
     }
 
+    /// <summary>Writes 70 keys, runs the commands, and deletes the keys. Returns the command that brings them back.</summary>
+    private async Task<string[]> DeleteManyAsync(string prefix, params string[] commands)
+    {
+        for (var i = 0; i < 70; i++)
+            await member.Client.Kv.PutAsync($"{prefix}{i:d3}", "old");
+        await RunAsync(commands);
+        var revision = (await member.Client.Maintenance.StatusAsync()).Header.Revision.ToString(CultureInfo.InvariantCulture);
+        await RunAsync($"del --prefix {prefix}");
+        await Until.ArchivedAsync(member.Client);
+        return ["archive", "revert", member.Url, "--prefix", prefix, "--to-revision", revision];
+    }
+
     private async Task<string> GrantAsync() => (await member.SucceedAsync("lease", "grant", "600")).Split(' ')[1];
 
     private async Task RunAsync(params string[] commands)
@@ -218,12 +273,12 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     }
 
     /// <summary>Acts when the first transaction is reported.</summary>
-    private sealed class InterferingOutput(Action act) : StringWriter(CultureInfo.InvariantCulture)
+    private sealed class InterferingOutput(Func<Task> act) : StringWriter(CultureInfo.InvariantCulture)
     {
         public override void Write(string? value)
         {
             if (GetStringBuilder().Length == 0)
-                act();
+                act().GetAwaiter().GetResult();
             base.Write(value);
         }
     }

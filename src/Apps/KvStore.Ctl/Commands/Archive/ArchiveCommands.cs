@@ -45,6 +45,7 @@ internal static class ArchiveCommands
                     .. ValueDisplay.DetailFlags(),
                     Flag.Boolean("--delete-newer", "Also delete the keys that did not exist at that moment"),
                     Flag.Boolean("--dry-run", "Only show what differs between then and now"),
+                    Flag.Repeated("--exclude", "Leave the keys with this prefix as they are; can be repeated"),
                     Flag.Boolean("--other-cluster", "Write to the cluster even if the archive is that of another one"),
                     Flag.Repeated("--prefix", "Revert the keys with this prefix; can be repeated"),
                     .. MomentFlags(),

@@ -13,7 +13,7 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
 
     public static Task RunAsync(Invocation call)
     {
-        var command = new ArchiveLogCommand(call, OpenedArchive.WantsJson(call), ArchivedKeys.Prefixes(call.Line));
+        var command = new ArchiveLogCommand(call, OpenedArchive.WantsJson(call), ArchivedKeys.Prefixes(call.Line, "--prefix"));
         // A line of progress would mix with the lines on the same terminal.
         return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
     }

@@ -38,11 +38,11 @@ internal static class ArchivedKeys
 
     public static int Compare(ByteString left, ByteString right) => left.Span.SequenceCompareTo(right.Span);
 
-    /// <summary>The values of --prefix in order, without those that a shorter one covers.</summary>
-    public static List<ByteString> Prefixes(ParseResult flags)
+    /// <summary>The values of a flag for prefixes in order, without those that a shorter one covers.</summary>
+    public static List<ByteString> Prefixes(ParseResult flags, string flag)
     {
         var prefixes = new List<ByteString>();
-        foreach (var prefix in flags.GetRequiredValue<string[]>("--prefix").Order(StringComparer.Ordinal).Select(GoText.ToBytes))
+        foreach (var prefix in flags.GetRequiredValue<string[]>(flag).Order(StringComparer.Ordinal).Select(GoText.ToBytes))
         {
             if (!HasPrefix(prefix.Span, prefixes))
                 prefixes.Add(prefix);

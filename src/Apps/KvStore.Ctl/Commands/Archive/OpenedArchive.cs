@@ -32,13 +32,16 @@ internal sealed class OpenedArchive : IDisposable
         ? found
         : throw new ArchiveException($"{Url} has no archive");
 
-    /// <summary>The history of --history, or all.</summary>
+    /// <summary>The history that is meant without --history, if the archive has it.</summary>
+    public string? DefaultHistory { private get; set; }
+
+    /// <summary>The history of --history, or the default one, or all.</summary>
     public List<ulong> Wanted
     {
         get
         {
             if (!_call.Line.IsGiven("--history"))
-                return Histories;
+                return Histories.FindAll(known => ArchiveNames.Folder(known) == DefaultHistory) is [_] usual ? usual : Histories;
             var given = _call.Line.GetRequiredValue<string>("--history");
             return GoNumbers.TryParseHexUInt64(given, out var history, out _) && Histories.Contains(history)
                 ? [history]

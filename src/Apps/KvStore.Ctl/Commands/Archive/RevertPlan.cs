@@ -16,6 +16,12 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     /// <summary>Whether the steps get <see cref="RevertStep.Now"/>, which takes memory.</summary>
     public bool KeepsCurrentValues { get; init; }
 
+    /// <summary>The prefixes of the keys that get no step. None is a prefix of another.</summary>
+    public required List<ByteString> Excluded { get; init; }
+
+    /// <summary>Those of <see cref="Excluded"/> that have a key, then or now.</summary>
+    public HashSet<ByteString> UsedExclusions { get; } = [];
+
     /// <summary>The prefixes without a key, then or now. They are probably mistyped.</summary>
     public List<ByteString> EmptyPrefixes { get; } = [];
 
@@ -34,6 +40,8 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
             await foreach (var now in ReadAsync(prefix).ConfigureAwait(false))
             {
                 hasKeys = true;
+                if (IsExcluded(now.Key))
+                    continue;
                 var value = KeepsCurrentValues ? now.Value : null;
                 if (!then.Remove(now.Key, out var old))
                     steps.Add(new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision) { Now = value });
@@ -45,7 +53,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
                 EmptyPrefixes.Add(prefix);
         }
 
-        foreach (var old in then.Values)
+        foreach (var old in then.Values.Where(old => !IsExcluded(old.Key)))
             steps.Add(await PutAsync(RevertAction.Create, old, seenRevision: 0).ConfigureAwait(false));
         then.Clear();
         return
@@ -53,6 +61,14 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
             .. steps.OrderBy(static step => step.Action == RevertAction.Delete ? 0 : step.Then?.CreateRevision ?? long.MaxValue)
                 .ThenBy(static step => step.Key, Comparer<ByteString>.Create(ArchivedKeys.Compare)),
         ];
+    }
+
+    private bool IsExcluded(ByteString key)
+    {
+        if (Excluded.Find(prefix => key.Span.StartsWith(prefix.Span)) is not { } used)
+            return false;
+        UsedExclusions.Add(used);
+        return true;
     }
 
     private async Task<RevertStep> PutAsync(RevertAction action, KeyValue old, long seenRevision)
@@ -118,4 +134,10 @@ internal enum RevertAction
 
     /// <summary>A key whose lease is gone, without --without-lease.</summary>
     Skip,
+
+    /// <summary>A key that somebody else has changed between the plan and its transaction.</summary>
+    Busy,
+
+    /// <summary>A key whose value does not fit into a transaction with its comparison.</summary>
+    TooLarge,
 }

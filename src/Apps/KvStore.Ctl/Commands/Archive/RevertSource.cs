@@ -11,10 +11,12 @@ internal static class RevertSource
 
     public static ArchiveReplay Find(Invocation call, OpenedArchive archive)
     {
-        var moment = archive.MomentOf("--to-time", "--to-revision", "--to-index");
-        var replay = ArchiveReplay.To(archive.Reader, moment);
         var status = call.Client.Maintenance.StatusAsync(call.Stopping).GetAwaiter().GetResult();
-        if (status.Archive is { History: [_, ..] own } && !call.Line.GetValue<bool>("--other-cluster") && !Continues(archive, own))
+        var own = status.Archive is { History: [_, ..] history } && !call.Line.GetValue<bool>("--other-cluster") ? history : null;
+        archive.DefaultHistory = own;
+        var moment = archive.MomentOf("--to-time", "--to-revision", "--to-index");
+        var replay = ReplayTo(archive, moment, namesOthers: !call.Line.IsGiven("--history"));
+        if (own is not null && !Continues(archive, own))
         {
             throw new ArchiveException($"the cluster has history {own}, which does not continue history {ArchiveNames.Folder(archive.Reader.History)} "
                 + "in this archive; check the URL and the endpoints, or add --other-cluster, also if the cluster has left that history to a copy");
@@ -28,6 +30,20 @@ internal static class RevertSource
         }
 
         return archive.Replay(moment);
+    }
+
+    private static ArchiveReplay ReplayTo(OpenedArchive archive, ArchiveMoment moment, bool namesOthers)
+    {
+        var reader = archive.Reader;
+        try
+        {
+            return ArchiveReplay.To(reader, moment);
+        }
+        catch (ArchiveException missing) when (namesOthers && archive.Histories.Count > 1)
+        {
+            var others = string.Join(", ", archive.Histories.Where(known => known != reader.History).Select(ArchiveNames.Folder));
+            throw new ArchiveException($"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}");
+        }
     }
 
     private static bool Continues(OpenedArchive archive, string own)

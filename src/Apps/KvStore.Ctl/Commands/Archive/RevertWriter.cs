@@ -1,0 +1,137 @@
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol;
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>
+/// Writes the steps of a revert in their order, many in one transaction. A key that cannot be written for a reason of its own holds up no
+/// other. No key is written that has changed since the plan saw it.
+/// </summary>
+/// <param name="client">The cluster.</param>
+/// <param name="putsWithoutLease">For keys whose lease ends during the revert.</param>
+/// <param name="onDone">Gets each step once, with the action that it had in the end.</param>
+/// <param name="stopping">Ends the revert.</param>
+internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Action<RevertStep> onDone, CancellationToken stopping)
+{
+    /// <summary>Half of what a server takes by default. If it refuses that, the transactions get smaller.</summary>
+    private const int TxnKeysMax = 64;
+    private const int TxnBytesMax = 512 << 10;
+
+    private const int WaitsBeforeHalving = 10;
+    private static readonly TimeSpan RatePause = TimeSpan.FromMilliseconds(200);
+
+    private int _keysMax = TxnKeysMax;
+
+    /// <summary>The first step of the last transaction that was sent.</summary>
+    public RevertStep? Current { get; private set; }
+
+    /// <exception cref="GrpcException">The cluster has failed, or refused what it would refuse for other keys too.</exception>
+    public async Task WriteAsync(List<RevertStep> steps)
+    {
+        for (var next = 0; next < steps.Count;)
+        {
+            var bytes = 0L;
+            var batch = steps.Skip(next).Take(_keysMax)
+                .TakeWhile((step, place) => (bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0)) <= TxnBytesMax || place == 0).ToList();
+            next += batch.Count;
+            while (batch.Count > 0)
+                batch = await TryWriteAsync(batch).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns the steps that are to be tried again.</summary>
+    private async Task<List<RevertStep>> TryWriteAsync(List<RevertStep> batch)
+    {
+        Current = batch[0];
+        try
+        {
+            var answer = await SendAsync(batch).ConfigureAwait(false);
+            if (!answer.Succeeded)
+                return WithoutChanged(batch, answer);
+            batch.ForEach(onDone);
+        }
+        catch (GrpcException refused) when (batch.Count > 1 && (IsTooLarge(refused) || IsTooFast(refused) || refused.Status.Message == EtcdErrors.TooManyOps.Text))
+        {
+            _keysMax = batch.Count / 2;
+            await WriteAsync(batch).ConfigureAwait(false);
+        }
+        catch (GrpcException refused) when (IsTooLarge(refused))
+        {
+            onDone(batch[0] with { Action = RevertAction.TooLarge });
+        }
+        catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && batch.Count > 1)
+        {
+            // The error does not say which lease.
+            await WriteAsync(batch[..(batch.Count / 2)]).ConfigureAwait(false);
+            return batch[(batch.Count / 2)..];
+        }
+        catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && !batch[0].IsLeaseGone)
+        {
+            if (putsWithoutLease)
+                return [batch[0] with { IsLeaseGone = true }];
+            onDone(batch[0] with { Action = RevertAction.Skip, IsLeaseGone = true });
+        }
+
+        return [];
+    }
+
+    /// <summary>Waits at a rate limit. With several keys it gives up: other writers may never leave enough of the allowance for them.</summary>
+    private async Task<TxnResponse> SendAsync(List<RevertStep> batch)
+    {
+        for (var waits = 0; ; waits++)
+        {
+            try
+            {
+                return await client.Kv.TxnAsync(TxnOf(batch), stopping).ConfigureAwait(false);
+            }
+            catch (GrpcException refused) when (IsTooFast(refused) && (batch.Count == 1 || waits < WaitsBeforeHalving))
+            {
+                await Task.Delay(RatePause, stopping).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private List<RevertStep> WithoutChanged(List<RevertStep> batch, TxnResponse answer)
+    {
+        var quiet = new List<RevertStep>();
+        foreach (var (step, now) in batch.Zip(answer.Responses, static (step, read) => (step, read.ResponseRange.Kvs.FirstOrDefault())))
+        {
+            if ((now?.ModRevision ?? 0) == step.SeenRevision)
+                quiet.Add(step);
+            else
+                onDone(now is null && step.Action == RevertAction.Delete ? step : step with { Action = RevertAction.Busy });
+        }
+
+        return quiet.Count < batch.Count && answer.Responses.Count == batch.Count
+            ? quiet
+            : throw new CtlException(ExitCode.Error, "the cluster has refused a transaction, but shows no changed key");
+    }
+
+    /// <summary>The limit of the member, of its gRPC server, or of kvctl. The client gives an answer that is too large another code.</summary>
+    private static bool IsTooLarge(GrpcException refused) => refused.Status.Message == EtcdErrors.RequestTooLarge.Text
+        || (refused.Code == StatusCode.ResourceExhausted
+            && (refused.Status.Message.StartsWith("trying to send message larger than max", StringComparison.Ordinal)
+                || refused.Status.Message.StartsWith("grpc: received message larger than max", StringComparison.Ordinal)));
+
+    /// <summary>Either rate of a prefix's limit. A refused write changes nothing.</summary>
+    private static bool IsTooFast(GrpcException refused) =>
+        refused.Status.Message.StartsWith("kvstore: rate limit exceeded", StringComparison.Ordinal)
+        || refused.Status.Message.StartsWith("kvstore: byte rate limit exceeded", StringComparison.Ordinal);
+
+    private static TxnRequest TxnOf(List<RevertStep> steps)
+    {
+        var txn = new TxnRequest();
+        foreach (var step in steps)
+        {
+            txn.Compare.Add(new Compare { Key = step.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = step.SeenRevision });
+            txn.Success.Add(step.Then is { } then
+                ? new RequestOp { RequestPut = new PutRequest { Key = step.Key, Value = then.Value, Lease = step.IsLeaseGone ? 0 : then.Lease } }
+                : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = step.Key } });
+            txn.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = step.Key, KeysOnly = true } });
+        }
+
+        return txn;
+    }
+}
