@@ -3,32 +3,38 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads a time as people type it. It never guesses a zone or a day: a restore to the wrong hour loses data.</summary>
+/// <summary>Reads a time as people type it, or as Go, systemd and `date` print it.</summary>
+/// <remarks>It never guesses a zone or a day: a restore to the wrong hour loses data.</remarks>
 internal static partial class TypedTime
 {
+    internal const RegexOptions Plain = RegexOptions.IgnoreCase | RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture;
+
     private const string Examples = "write it like 2026-03-01T10:01:30Z, \"2026-03-01 11:01 +01:00\", \"today 11:01 Europe/Berlin\" or \"10m ago\"";
 
-    private const RegexOptions Plain = RegexOptions.IgnoreCase | RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture;
+    private const string Months = "jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec";
+
+    /// <summary>So many digits have the seconds since 1970, from 2001 to 2286.</summary>
+    private const int EpochDigits = 10;
 
     /// <param name="text">What was typed.</param>
     /// <param name="now">In UTC.</param>
-    /// <param name="earliest">The archive's first moment. A time without a day is taken only if it has come once since then.</param>
+    /// <param name="earliest">The archive's first moment. A time without a day or a year is taken only if it has come once since then.</param>
     /// <returns>In UTC.</returns>
     /// <exception cref="FormatException">The text is no time, or could be several.</exception>
     public static DateTime Parse(string text, DateTime now, Func<DateTime?> earliest)
     {
-        text = text.Trim();
+        text = string.Join(' ', text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
         try
         {
             if (text.Equals("now", StringComparison.OrdinalIgnoreCase))
                 return now;
             if (Ago().Match(text) is { Success: true } ago)
                 return now - TimeSpan.FromSeconds(ago.Groups["number"].Captures.Zip(ago.Groups["unit"].Captures, Seconds).Sum());
-            if (text is ['@', .. var number] && decimal.TryParse(number, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var seconds))
-                return DateTime.UnixEpoch.AddTicks((long)(seconds * TimeSpan.TicksPerSecond));
-            // As `date -u` prints it.
-            if (DateTime.TryParseExact(text, "ddd MMM d HH:mm:ss 'UTC' yyyy", CultureInfo.InvariantCulture, DateTimeStyles.AllowInnerWhite, out var printed))
-                return DateTime.SpecifyKind(printed, DateTimeKind.Utc);
+            if (text is ['@', .. var number] && OfEpoch(number) is { } marked)
+                return marked;
+            // As `date +%s` prints it. Digits that mean a later time are rather a date or a revision.
+            if (text.Split('.')[0].Length == EpochDigits && OfEpoch(text) is { } bare && bare <= now)
+                return bare;
             return Clock().Match(text) is { Success: true } clock ? OfClock(clock, now, earliest) : throw new FormatException(Examples);
         }
         catch (Exception range) when (range is ArgumentException or OverflowException)
@@ -48,41 +54,63 @@ internal static partial class TypedTime
         _ => throw new FormatException($"the unit {unit.Value} is unknown; use s, m, h, d or w"),
     };
 
+    private static DateTime? OfEpoch(string text) => decimal.TryParse(text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var seconds)
+        ? DateTime.UnixEpoch.AddTicks((long)(seconds * TimeSpan.TicksPerSecond))
+        : null;
+
     private static DateTime OfClock(Match clock, DateTime now, Func<DateTime?> earliest)
     {
-        int Number(string name) => clock.Groups[name].Success ? int.Parse(clock.Groups[name].ValueSpan, CultureInfo.InvariantCulture) : 0;
-        var zone = ZoneOf(clock.Groups["zone"].Value);
-        var ticks = long.Parse(clock.Groups["fraction"].Value.PadRight(7, '0').AsSpan(0, 7), CultureInfo.InvariantCulture);
-        var time = new TimeOnly(Number("hour"), Number("minute"), Number("second")).Add(TimeSpan.FromTicks(ticks));
-        var today = DateOnly.FromDateTime(TimeZoneInfo.ConvertTimeFromUtc(now, zone));
-        if (clock.Groups["year"].Success)
-            return InUtc(new DateOnly(Number("year"), Number("month"), Number("day")), time, zone);
-        if (clock.Groups["relative"].Success)
-            return InUtc(clock.Groups["relative"].Value.Equals("today", StringComparison.OrdinalIgnoreCase) ? today : today.AddDays(-1), time, zone);
-        var day = InUtc(today, time, zone) <= now ? today : today.AddDays(-1);
-        return InUtc(day.AddDays(-1), time, zone) >= earliest()
-            ? throw new FormatException("it is ambiguous without a day; put the date, today or yesterday before it")
-            : InUtc(day, time, zone);
+        var (name, label, weekday) = (clock.Groups["zone"].Value, clock.Groups["label"].Value, clock.Groups["weekday"].Value);
+        var (zone, time) = (TypedZone.Parse(name), TimeOf(clock));
+        if (label.Length > 0 && (name[0] is not ('+' or '-') || (TypedZone.OffsetOf(label) is { } offset && offset != zone.BaseUtcOffset)))
+            throw new FormatException($"it has the two zones {name} and {label}; give one");
+        var day = DayOf(clock, time, zone, now, earliest);
+        var moment = InUtc(day, time, zone);
+        // A time with its weekday was printed by a program, which knows the season.
+        if (weekday.Length == 0)
+            TypedZone.CheckSeason(name, moment);
+        return day.DayOfWeek.ToString().StartsWith(weekday, StringComparison.OrdinalIgnoreCase)
+            ? moment
+            : throw new FormatException($"{day:O} is a {day.DayOfWeek}; correct the date or the weekday");
     }
 
-    private static TimeZoneInfo ZoneOf(string text)
+    private static TimeOnly TimeOf(Match clock)
     {
-        if (text.Length == 0)
-            throw new FormatException("it is ambiguous without a zone; add Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin");
-        if (Offset().Match(text) is { Success: true } offset)
+        var hour = Number(clock, "hour");
+        if (clock.Groups["half"].Success)
+            hour = hour is >= 1 and <= 12 ? (hour % 12) + (clock.Groups["half"].Value is "p" or "P" ? 12 : 0) : throw new FormatException($"there is no such time; {Examples}");
+        var ticks = long.Parse(clock.Groups["fraction"].Value.PadRight(7, '0').AsSpan(0, 7), CultureInfo.InvariantCulture);
+        return new TimeOnly(hour, Number(clock, "minute"), Number(clock, "second")).Add(TimeSpan.FromTicks(ticks));
+    }
+
+    private static DateOnly DayOf(Match clock, TimeOnly time, TimeZoneInfo zone, DateTime now, Func<DateTime?> earliest)
+    {
+        var today = DateOnly.FromDateTime(TimeZoneInfo.ConvertTimeFromUtc(now, zone));
+        var month = clock.Groups["name"].Success
+            ? Array.FindIndex(Months.Split('|'), name => name.Equals(clock.Groups["name"].Value, StringComparison.OrdinalIgnoreCase)) + 1
+            : Number(clock, "month");
+        var (year, day) = (Number(clock, "year"), Number(clock, "day"));
+        switch (clock.Groups["year"].Captures.Count, clock.Groups["day"].Success)
         {
-            int Number(string name) => offset.Groups[name].Success ? int.Parse(offset.Groups[name].ValueSpan, CultureInfo.InvariantCulture) : 0;
-            var size = new TimeSpan(Number("hours"), Number("minutes"), 0);
-            return TimeZoneInfo.CreateCustomTimeZone(text, offset.Groups["sign"].Value == "-" ? -size : size, text, text);
+            case (1, true):
+                return new DateOnly(clock.Groups["year"].Length == 2 ? 2000 + year : year, month, day);
+            case (0, true):
+                var date = new DateOnly((month, day).CompareTo((today.Month, today.Day)) <= 0 ? today.Year : today.Year - 1, month, day);
+                return OnlyOne(date, date.AddYears(-1), "a year; put it after the day");
+            case (0, false) when clock.Groups["relative"].Success:
+                return clock.Groups["relative"].Value.Equals("today", StringComparison.OrdinalIgnoreCase) ? today : today.AddDays(-1);
+            case (0, false):
+                var last = InUtc(today, time, zone) <= now ? today : today.AddDays(-1);
+                return OnlyOne(last, last.AddDays(-1), "a day; put the date, today or yesterday before it");
+            default:
+                throw new FormatException(Examples);
         }
 
-        // Abbreviations such as CST and IST mean several zones.
-        if (!text.Contains('/', StringComparison.Ordinal))
-            throw new FormatException($"the zone {text} is ambiguous or unknown; use Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin");
-        return TimeZoneInfo.TryFindSystemTimeZoneById(text, out var place)
-            ? place
-            : throw new FormatException($"the zone {text} is unknown here (is tzdata installed?); check its capitals, use Z for UTC, or an offset such as +01:00");
+        DateOnly OnlyOne(DateOnly latest, DateOnly before, string missing) =>
+            InUtc(before, time, zone) >= earliest() ? throw new FormatException($"it is ambiguous without {missing}") : latest;
     }
+
+    private static int Number(Match clock, string name) => clock.Groups[name].Success ? int.Parse(clock.Groups[name].ValueSpan, CultureInfo.InvariantCulture) : 0;
 
     private static DateTime InUtc(DateOnly day, TimeOnly time, TimeZoneInfo zone) => day.ToDateTime(time) is var local && zone.IsAmbiguousTime(local)
         ? throw new FormatException("it is ambiguous, because the clocks were set back then; give an offset such as +01:00")
@@ -92,11 +120,18 @@ internal static partial class TypedTime
     private static partial Regex Ago();
 
     [GeneratedRegex(
-        @"^((?<year>[0-9]{4})-(?<month>[0-9]{2})-(?<day>[0-9]{2})(T| +)|(?<relative>today|yesterday) +)?"
-        + @"(?<hour>[0-9]{1,2}):(?<minute>[0-9]{2})(:(?<second>[0-9]{2})([.,](?<fraction>[0-9]+))?)? *(?<zone>([a-z+-][\w:/+-]*)?)$",
-        Plain)]
+        $$"""
+        ^((?<weekday>mon|tue|wed|thu|fri|sat|sun)[a-z]*,?\ )?
+        ( (?<year>[0-9]{4})[-/](?<month>[0-9]{2})[-/](?<day>[0-9]{2})[T\ ]
+        | (?<name>{{Months}})[a-z]*\ (?<day>[0-9]{1,2}),?\ ((?<year>[0-9]{4}),?\ )?
+        | (?<day>[0-9]{1,2})[-\ ](?<name>{{Months}})[a-z]*([-\ ](?<year>[0-9]{4}|[0-9]{2}))?\ # Go has formats with two digits for the year
+        | (?<relative>today|yesterday)\ )?
+        (?<hour>[0-9]{1,2}):(?<minute>[0-9]{2})(:(?<second>[0-9]{2})([.,](?<fraction>[0-9]+))?)?(\ ?(?<half>[ap])m\b)?
+        (\ (?<year>[0-9]{4}))?
+        (\ ?(?<zone>(?>[a-z+-][\w:/+-]*))(\ (?<label>(?-i:[A-Z][A-Za-z]{2,4})|[+-][0-9]{2,4}))?)?  # Go names the zone after its offset
+        (\ (?<year>[0-9]{4}))?
+        (\ m=[+-][0-9.]+ | ;\ [\w\ ]+\ ago)?$  # Go's monotonic clock, and the age in `systemctl status`
+        """,
+        Plain | RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Clock();
-
-    [GeneratedRegex(@"^(Z|UTC|GMT|(UTC)?(?<sign>[+-])(?<hours>[0-9]{1,2})(:?(?<minutes>[0-5][0-9]))?)$", Plain)]
-    private static partial Regex Offset();
 }
