@@ -1,14 +1,17 @@
-using System.Text;
+using System.Text.Unicode;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Reads the text of a key file.</summary>
+/// <summary>Reads the text of a key file, as any editor has saved it.</summary>
 public static class ArchiveKeyFile
 {
     /// <summary>Room for a thousand keys. The path may name a device that never ends.</summary>
     private const int BytesMax = 64 << 10;
 
-    /// <exception cref="FormatException">The file cannot be read, or is too large.</exception>
+    private const int RawKeyBytes = 32;
+
+    /// <exception cref="FormatException">The file cannot be read, is too large, or is packed.</exception>
     public static string Read(string path)
     {
         try
@@ -16,11 +19,21 @@ public static class ArchiveKeyFile
             using var file = File.OpenRead(path);
             var bytes = new byte[BytesMax + 1];
             var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            return length <= BytesMax ? Encoding.UTF8.GetString(bytes, 0, length) : throw new FormatException("it is too large for a key file");
+            return length <= BytesMax ? TextOf(bytes[..length]) : throw new FormatException("it is too large for a key file");
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new FormatException(failed.Message, failed);
         }
+    }
+
+    private static string TextOf(byte[] bytes)
+    {
+        if (SavedFiles.PackingOf(bytes) is { } packing)
+            throw new FormatException($"it {packing}");
+        if (bytes.Length == RawKeyBytes && !Utf8.IsValid(bytes))
+            throw new FormatException("it has a key's 32 bytes, but not as text; convert it with `base64`");
+        // A new key is put before the old file with `cat`. That file's byte-order mark, and the zeros of its UTF-16, are then in the middle.
+        return string.Concat(SavedFiles.Decode(bytes).Where(static letter => letter is not ('\0' or '\uFEFF' or '\uFFFD'))).ReplaceLineEndings("\n");
     }
 }

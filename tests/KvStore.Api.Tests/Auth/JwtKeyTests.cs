@@ -32,6 +32,9 @@ public sealed class JwtKeyTests
             verifying.Verifies(_data, both.Sign(_data)).Should().BeTrue();
             verifying.CanSign.Should().BeFalse();
         }
+
+        using var saved = JwtKey.Load(method, Encoding.UTF8.GetBytes(pem), [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(key)]);
+        saved.Verifies(_data, saved.Sign(_data)).Should().BeTrue("a key may be saved as UTF-16");
     }
 
     /// <summary>The RFC's own signature of nothing, and tokens in both roles.</summary>

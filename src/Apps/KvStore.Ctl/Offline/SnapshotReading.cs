@@ -22,7 +22,14 @@ internal static class SnapshotReading
             if (!File.Exists(name))
                 throw new CtlException(ExitCode.Error, $"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name);
-            return read(SnapshotSource.Open(file, name), file);
+            try
+            {
+                return read(SnapshotSource.Open(file, name), file);
+            }
+            catch (StorageException unreadable) when (unreadable.Failure == StorageFailure.Corrupt && AlteredSnapshot.CauseOf(file) is { } cause)
+            {
+                throw new CtlException(ExitCode.Error, $"{path} {cause}");
+            }
         }
         catch (StorageException failed)
         {
@@ -43,7 +50,8 @@ internal static class SnapshotReading
         }
         catch (StorageException)
         {
-            throw new CtlException(ExitCode.Error, $"{path} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}");
+            throw new StorageException(
+                StorageFailure.Corrupt, $"{GoText.ToUnicode(path)} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}");
         }
     }
 }

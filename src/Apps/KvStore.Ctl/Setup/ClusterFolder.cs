@@ -55,8 +55,7 @@ internal sealed class ClusterFolder : IDisposable
             .Select(name => name[..^suffix.Length]).Order(StringComparer.Ordinal)];
 
     /// <summary>Null if there is no such file.</summary>
-    public string? Read(string name) =>
-        _changes.TryGetValue(name, out var text) ? text : Path.Exists(PathOf(name)) ? SmallFiles.ReadText(PathOf(name), FileBytesMax) : null;
+    public string? Read(string name) => Read(name, SmallFiles.ReadSavedText);
 
     /// <param name="name">The file.</param>
     /// <param name="text">Null deletes it.</param>
@@ -78,11 +77,15 @@ internal sealed class ClusterFolder : IDisposable
 
     public void Dispose() => _lock?.Dispose();
 
+    private string? Read(string name, Func<string, int, string> read) =>
+        _changes.TryGetValue(name, out var text) ? text : Path.Exists(PathOf(name)) ? read(PathOf(name), FileBytesMax) : null;
+
     private bool Has(string name, string? text)
     {
         try
         {
-            return Read(name) == text;
+            // Exactly: a shell or OpenSSL would not read the same text in another encoding.
+            return Read(name, SmallFiles.ReadText) == text;
         }
         catch (IOException)
         {

@@ -25,7 +25,9 @@ internal sealed record MemberFile(string Name, IReadOnlyDictionary<string, strin
     public static MemberFile Read(string path)
     {
         var damaged = $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
-        return FolderJson.Read(SmallFiles.ReadText(path, BytesMax), damaged, root =>
+        // Mail breaks long lines, and indents with other spaces. Values have both only as escapes, and the checksum covers them.
+        var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
+        return FolderJson.Read(text, damaged, root =>
         {
             if (FolderJson.Field(root, "format").GetValue<int>() != Format)
                 throw Outcome.Refusal($"{path} was made by a newer release; install that release on this machine first");

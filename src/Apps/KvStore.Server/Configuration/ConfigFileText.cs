@@ -1,4 +1,4 @@
-using System.Text;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
@@ -16,9 +16,7 @@ internal static class ConfigFileText
     {
         try
         {
-            var bytes = ReadBytes(path, flag);
-            using var reader = new StreamReader(new MemoryStream(bytes), WithoutMark(bytes), detectEncodingFromByteOrderMarks: true);
-            return reader.ReadToEnd();
+            return SavedFiles.Decode(ReadBytes(path, flag));
         }
         catch (Exception missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -38,12 +36,4 @@ internal static class ConfigFileText
         var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes") { NamesFileFlag = true };
     }
-
-    /// <summary>Without a byte-order mark, zero bytes show the encoding, because the first character is ASCII.</summary>
-    private static Encoding WithoutMark(byte[] bytes) => bytes switch
-    {
-        [0, not 0, ..] => Encoding.BigEndianUnicode,
-        [not 0, 0, ..] => Encoding.Unicode,
-        _ => Encoding.UTF8,
-    };
 }

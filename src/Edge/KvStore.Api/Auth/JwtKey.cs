@@ -133,7 +133,8 @@ public sealed class JwtKey : IDisposable
     /// <summary>If a file contains only certificates, the key of the first one, as in etcd. Otherwise the text itself.</summary>
     private static string KeyText(byte[] pem)
     {
-        var text = Encoding.UTF8.GetString(pem).TrimStart('\uFEFF');
+        using var reader = new StreamReader(new MemoryStream(pem), Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
+        var text = reader.ReadToEnd();
         return !text.Contains(" KEY-----", StringComparison.Ordinal) && PemCertificates.Parse(text) is [var certificate, ..]
             ? PemEncoding.WriteString("PUBLIC KEY", certificate.PublicKey.ExportSubjectPublicKeyInfo())
             : text;

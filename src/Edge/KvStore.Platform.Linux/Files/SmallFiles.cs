@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Unicode;
 
 namespace KvStore.Platform.Linux;
 
@@ -13,19 +14,33 @@ public static class SmallFiles
     /// <exception cref="IOException">The file cannot be read, is too long, or is not text in UTF-8. The message names it.</exception>
     public static string ReadText(string path, int bytesMax)
     {
+        var bytes = ReadBytes(path, bytesMax);
+        return Utf8.IsValid(bytes) && !bytes.AsSpan().Contains((byte)0) ? _strict.GetString(bytes) : throw NotText(path, bytes);
+    }
+
+    /// <summary>For a file that people carry around and only our programs read. It may have a byte order mark, and be in UTF-16.</summary>
+    /// <exception cref="IOException">The file cannot be read, is too long, or is not text. The message names it.</exception>
+    public static string ReadSavedText(string path, int bytesMax)
+    {
+        var bytes = ReadBytes(path, bytesMax);
+        var text = SavedFiles.Decode(bytes);
+        return SavedFiles.PackingOf(bytes) is null && !text.AsSpan().ContainsAny('\0', '\uFFFD') ? text : throw NotText(path, bytes);
+    }
+
+    private static IOException NotText(string path, byte[] bytes) => new($"{path} " + (SavedFiles.PackingOf(bytes)
+        ?? (bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] ? "is in UTF-16; save it as UTF-8" : "is damaged, or is not text in UTF-8")));
+
+    private static byte[] ReadBytes(string path, int bytesMax)
+    {
         try
         {
             using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
             // Pipes and devices have no length.
             var bytes = new byte[file.CanSeek && file.Length > 0 ? Math.Min(file.Length, bytesMax) + 1 : bytesMax + 1];
-            var text = bytes.AsSpan(0, file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false));
-            if (text.Length > bytesMax)
-                throw new IOException(FormattableString.Invariant($"{path} is longer than {bytesMax} bytes; check the file's name"));
-            return text.Contains((byte)0) ? throw new DecoderFallbackException() : _strict.GetString(text);
-        }
-        catch (DecoderFallbackException other)
-        {
-            throw new IOException($"{path} is damaged, or is not text in UTF-8", other);
+            var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
+            return length <= bytesMax
+                ? bytes[..length]
+                : throw new IOException(FormattableString.Invariant($"{path} is longer than {bytesMax} bytes; check the file's name"));
         }
         catch (Exception missing) when (missing is FileNotFoundException or DirectoryNotFoundException or ArgumentException)
         {
