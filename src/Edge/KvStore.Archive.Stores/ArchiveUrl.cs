@@ -3,7 +3,7 @@ using KvStore.Platform;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// Where an archive is: <c>file:///PATH</c>, or <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;conditional-writes=false</c>.
+/// Where an archive is: <c>file:///PATH</c>, or <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;path-style=false&amp;conditional-writes=false</c>.
 /// A valid URL has no secret. An invalid one may, so no error repeats any part of it.
 /// </summary>
 public abstract record ArchiveUrl(string Text)
@@ -47,6 +47,8 @@ public abstract record ArchiveUrl(string Text)
             throw new FormatException("credentials do not belong into the URL; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
         var parts = text[S3Scheme.Length..].Split('?', 2);
         var path = parts[0].Split('/', StringSplitOptions.RemoveEmptyEntries).Select(Uri.UnescapeDataString).ToList();
+        if (path is [var bucket, ..] && UnusableKindOf(bucket) is { } kind)
+            throw new FormatException($"the URL has {kind}; give the name of a general purpose bucket");
         if (parts[0] is "" or ['/', ..] || !IsName(path[0]))
             throw new FormatException("the name of a bucket has only letters, digits, dots, hyphens and underscores; give a host with ?endpoint=URL");
         if (path.Exists(static folder => folder is "." or ".." || folder.Any(char.IsControl)))
@@ -58,12 +60,28 @@ public abstract record ArchiveUrl(string Text)
             {
                 ["endpoint", var endpoint] when IsEndpoint(endpoint) => url with { Endpoint = endpoint },
                 ["region", var region] when IsName(region) => url with { Region = region },
+                ["path-style", var value] when value is "true" or "false" => url with { HasPathStyle = value == "true" },
                 ["conditional-writes", var value] when value is "true" or "false" => url with { WritesConditionally = value == "true" },
-                _ => throw new FormatException("the options are endpoint=http[s]://HOST[:PORT], region=NAME and conditional-writes=false"),
+                _ => throw new FormatException("the options are endpoint=http[s]://HOST[:PORT], region=NAME, path-style=false and conditional-writes=false"),
             };
         }
 
         return url;
+    }
+
+    /// <summary>Amazon reserves these endings of names.</summary>
+    private static string? UnusableKindOf(string bucket)
+    {
+        bool Ends(string suffix) => bucket.EndsWith(suffix, StringComparison.Ordinal);
+        return bucket switch
+        {
+            _ when Ends("--x-s3") || Ends("--xa-s3") => "a directory bucket (S3 Express One Zone), which cannot list objects from a given name on",
+            _ when Ends("--table-s3") => "a table bucket (S3 Tables), which cannot list objects",
+            _ when Ends("--ol-s3") => "an Object Lambda access point, which cannot store objects",
+            _ when Ends(".mrap") => "a Multi-Region Access Point, whose buckets could each accept another object under one name",
+            _ when bucket.StartsWith("arn:", StringComparison.Ordinal) => "an ARN, which is not supported (an access point's alias is)",
+            _ => null,
+        };
     }
 
     private static bool IsName(string text) => text.Length > 0 && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_');
@@ -81,6 +99,9 @@ public abstract record ArchiveUrl(string Text)
         public string? Endpoint { get; init; }
 
         public string? Region { get; init; }
+
+        /// <summary>Whether the bucket's name is in a request's path, not in its host. Null: only with an endpoint.</summary>
+        public bool? HasPathStyle { get; init; }
 
         public bool WritesConditionally { get; init; } = true;
 

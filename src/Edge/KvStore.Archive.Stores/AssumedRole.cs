@@ -13,32 +13,34 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
     private readonly string _role;
     private readonly AWSCredentials _signer;
     private readonly TokenService _tokens;
+    private readonly Secrets _secrets;
     private readonly Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> _assume;
 
     private AssumedRole(
-        string role, AWSCredentials signer, TokenService tokens, Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> assume)
+        string role, AWSCredentials signer, TokenService tokens, Secrets secrets, Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> assume)
     {
-        (_role, _signer, _tokens, _assume) = (role, signer, tokens, assume);
+        (_role, _signer, _tokens, _secrets, _assume) = (role, signer, tokens, secrets, assume);
         // A third of the shortest session that STS gives.
         PreemptExpiryTime = TimeSpan.FromMinutes(5);
     }
 
     /// <summary>The token's file is read at each renewal, because Kubernetes replaces it.</summary>
-    public static AssumedRole OfWebIdentity(AssumeRoleWithWebIdentityCredentials found, TokenService tokens) =>
-        new(found.RoleArn, new AnonymousAWSCredentials(), tokens, async (service, limit) =>
+    public static AssumedRole OfWebIdentity(AssumeRoleWithWebIdentityCredentials found, TokenService tokens, Secrets secrets) =>
+        new(found.RoleArn, new AnonymousAWSCredentials(), tokens, secrets, async (service, limit) =>
         {
             var request = new AssumeRoleWithWebIdentityRequest
             {
                 RoleArn = found.RoleArn,
                 RoleSessionName = found.RoleSessionName,
-                WebIdentityToken = (await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit).ConfigureAwait(false)).Trim(),
+                WebIdentityToken = secrets.Note((await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit).ConfigureAwait(false)).Trim()),
             };
             return (await service.AssumeRoleWithWebIdentityAsync(request, limit).ConfigureAwait(false)).Credentials;
         });
 
-    public static AssumedRole OfSource(AssumeRoleAWSCredentials found, AWSCredentials source, TokenService tokens) =>
-        new(found.RoleArn, source, tokens, async (service, limit) =>
+    public static AssumedRole OfSource(AssumeRoleAWSCredentials found, AWSCredentials source, TokenService tokens, Secrets secrets) =>
+        new(found.RoleArn, source, tokens, secrets, async (service, limit) =>
         {
+            secrets.Note(await source.GetCredentialsAsync().ConfigureAwait(false));
             var request = new AssumeRoleRequest
             {
                 RoleArn = found.RoleArn,
@@ -66,7 +68,7 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
-            var reason = limit.IsCancellationRequested ? "no answer in time" : S3ArchiveStore.ReasonOf(failed);
+            var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
             throw new AmazonClientException($"cannot assume the role {_role}{where}: {reason}");
         }
     }

@@ -9,7 +9,8 @@ namespace KvStore.Archive.Stores;
 /// </remarks>
 /// <param name="search">Returns the same object until the environment or a profile changes.</param>
 /// <param name="tokens">Where roles are assumed.</param>
-internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens) : AWSCredentials
+/// <param name="secrets">Learns of all credentials before they are used.</param>
+internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens, Secrets secrets) : AWSCredentials
 {
     private volatile Replacement? _last;
 
@@ -20,13 +21,13 @@ internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenS
         var found = await search().ConfigureAwait(false);
         if (_last is not { } last || !ReferenceEquals(last.Found, found))
             _last = last = new Replacement(found, Replace(found));
-        return await last.Used.GetCredentialsAsync().ConfigureAwait(false);
+        return secrets.Note(await last.Used.GetCredentialsAsync().ConfigureAwait(false));
     }
 
     private AWSCredentials Replace(AWSCredentials found) => found switch
     {
-        AssumeRoleWithWebIdentityCredentials identity => AssumedRole.OfWebIdentity(identity, tokens),
-        AssumeRoleAWSCredentials role => AssumedRole.OfSource(role, Replace(role.SourceCredentials), tokens),
+        AssumeRoleWithWebIdentityCredentials identity => AssumedRole.OfWebIdentity(identity, tokens, secrets),
+        AssumeRoleAWSCredentials role => AssumedRole.OfSource(role, Replace(role.SourceCredentials), tokens, secrets),
         _ => found,
     };
 

@@ -1,5 +1,7 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
@@ -9,9 +11,7 @@ using KvStore.Platform;
 namespace KvStore.Archive.Stores;
 
 /// <summary>An archive in a bucket of S3, or of a store with its interface. Objects are small, so there are no multipart uploads.</summary>
-/// <param name="url">The bucket.</param>
-/// <param name="credentials">Null: from where the SDK looks for them.</param>
-internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? credentials) : IArchiveStore, IDisposable
+internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 {
     /// <summary>A transfer that is slower than this counts as one that hangs.</summary>
     private const int BytesPerSecondMin = 128 << 10;
@@ -19,10 +19,18 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     /// <summary>For an answer, with the SDK's own repetitions. The time for a body is added.</summary>
     private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(15);
 
-    private static readonly string[] SecretVariables = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
+    private readonly ArchiveUrl.OfBucket _url;
+    private readonly Secrets _secrets = new();
+    private readonly Lazy<AmazonS3Client> _client;
 
-    // The search for a region or credentials may take long, or fail now and succeed later.
-    private readonly Lazy<AmazonS3Client> _client = new(() => Connect(url, credentials), LazyThreadSafetyMode.PublicationOnly);
+    /// <param name="url">The bucket.</param>
+    /// <param name="credentials">Null: from where the SDK looks for them.</param>
+    public S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? credentials)
+    {
+        _url = url;
+        // The search for a region or credentials may take long, or fail now and succeed later.
+        _client = new(() => Connect(credentials), LazyThreadSafetyMode.PublicationOnly);
+    }
 
     /// <summary>The most names in one page of a listing. S3 gives no more than this default.</summary>
     public int PageNames { get; set; } = 1000;
@@ -30,16 +38,17 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Call("write", name, async limit =>
     {
         // Two members can both pass this check. The operator has accepted that.
-        if (!url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
+        if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
             return false;
         var bytes = MemoryMarshal.TryGetArray(content, out var array) ? array : new ArraySegment<byte>(content.ToArray());
         using var stream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false);
         var request = new PutObjectRequest
         {
-            BucketName = url.Bucket,
-            Key = url.Prefix + name,
+            BucketName = _url.Bucket,
+            Key = _url.Prefix + name,
             InputStream = stream,
-            IfNoneMatch = url.WritesConditionally ? "*" : null,
+            IfNoneMatch = _url.WritesConditionally ? "*" : null,
+            MD5Digest = ChecksumOf(content.Span),
             // Several stores with S3's interface do not know signed chunks.
             UseChunkEncoding = false,
         };
@@ -55,7 +64,7 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
             // 409, for a race, is a failure like any other: the caller repeats the upload.
             return false;
         }
-        catch (AmazonS3Exception unknown) when (unknown.StatusCode == HttpStatusCode.NotImplemented && url.WritesConditionally)
+        catch (AmazonS3Exception unknown) when (unknown.StatusCode == HttpStatusCode.NotImplemented && _url.WritesConditionally)
         {
             throw new NotSupportedException("the store does not know If-None-Match; to write without it, add conditional-writes=false to the URL");
         }
@@ -65,7 +74,7 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     {
         try
         {
-            using var response = await _client.Value.GetObjectAsync(url.Bucket, url.Prefix + name, limit.Token).ConfigureAwait(false);
+            using var response = await _client.Value.GetObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token).ConfigureAwait(false);
             if (response.ContentLength > Array.MaxLength)
                 throw new NotSupportedException("it is too large for an object of an archive");
             limit.CancelAfter(TimeFor(response.ContentLength));
@@ -82,14 +91,26 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     public IReadOnlyList<ListedObject> List(string folder, string after) =>
     [
         .. Pages(folder + "/", after).SelectMany(static page => page.S3Objects ?? [])
-            .Select(listed => new ListedObject(listed.Key[url.Prefix.Length..], listed.Size ?? 0))
+            .Select(listed => new ListedObject(listed.Key[_url.Prefix.Length..], listed.Size ?? 0))
             .OrderBy(static listed => listed.Name, StringComparer.Ordinal),
     ];
 
     public IReadOnlyList<string> ListFolders() =>
-        [.. Pages("", "").SelectMany(static page => page.CommonPrefixes ?? []).Select(prefix => prefix[url.Prefix.Length..].TrimEnd('/'))];
+        [.. Pages("", "").SelectMany(static page => page.CommonPrefixes ?? []).Select(prefix => prefix[_url.Prefix.Length..].TrimEnd('/'))];
 
-    public void Delete(string name) => Call("delete", name, limit => _client.Value.DeleteObjectAsync(url.Bucket, url.Prefix + name, limit.Token));
+    /// <summary>In a bucket with versions or Object Lock, this only hides the object. The bucket's lifecycle rule frees its space.</summary>
+    public void Delete(string name) => Call("delete", name, async limit =>
+    {
+        try
+        {
+            return await _client.Value.DeleteObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token).ConfigureAwait(false);
+        }
+        catch (AmazonS3Exception missing) when (missing.ErrorCode == "NoSuchKey")
+        {
+            // Amazon reports success, but not all other stores do.
+            return null;
+        }
+    });
 
     public void Dispose()
     {
@@ -101,31 +122,30 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     {
         var config = new AmazonS3Config
         {
-            // Garage, R2 and others refuse the SDK's default checksums. Each object has its own.
+            // Garage, R2 and others refuse the SDK's default checksums.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,
         };
-        if ((url.Endpoint ?? ConfiguredEndpoint.Of(config)) is { } endpoint)
-        {
-            config.ServiceURL = endpoint;
-            config.ForcePathStyle = true;
-            config.AuthenticationRegion = url.Region ?? (Environment.GetEnvironmentVariable("AWS_REGION") is { Length: > 0 } region ? region : "us-east-1");
-        }
-        else if (url.Region is { } region)
-        {
+        var (endpoint, region) = (url.Endpoint ?? ConfiguredEndpoint.Of(config), url.Region ?? ConfiguredRegion.Find());
+        config.ForcePathStyle = url.HasPathStyle ?? endpoint is not null;
+        if (endpoint is not null)
+            (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region ?? ConfiguredRegion.Default);
+        else if (region is not null)
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
-        }
-
         return config;
     }
 
-    private static AmazonS3Client Connect(ArchiveUrl.OfBucket url, AWSCredentials? credentials)
+    private AmazonS3Client Connect(AWSCredentials? given)
     {
-        var config = Configure(url);
-        credentials ??= new FoundCredentials(CredentialSearch.RunAsync, new TokenService(url.Region, config.ServiceURL, Http: null));
-        return new AmazonS3Client(credentials, config);
+        var config = Configure(_url);
+        var tokens = new TokenService(_url.Region, config.ServiceURL, Http: null);
+        return new AmazonS3Client(new FoundCredentials(given is null ? CredentialSearch.RunAsync : () => Task.FromResult(given), tokens, _secrets), config);
     }
+
+    /// <summary>With Object Lock, S3 takes no upload without a checksum. This is the one that all stores know.</summary>
+    [SuppressMessage("Security", "CA5351", Justification = "S3 prescribes it for Content-MD5. Each object has a SHA-256 of its own.")]
+    private static string ChecksumOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
 
     private static TimeSpan TimeFor(long bytes) => AnswerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
 
@@ -133,7 +153,7 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     {
         try
         {
-            await _client.Value.GetObjectMetadataAsync(url.Bucket, url.Prefix + name, limit).ConfigureAwait(false);
+            await _client.Value.GetObjectMetadataAsync(_url.Bucket, _url.Prefix + name, limit).ConfigureAwait(false);
             return true;
         }
         catch (AmazonS3Exception missing) when (missing.StatusCode == HttpStatusCode.NotFound)
@@ -146,11 +166,11 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
     {
         var request = new ListObjectsV2Request
         {
-            BucketName = url.Bucket,
-            Prefix = url.Prefix + folder,
+            BucketName = _url.Bucket,
+            Prefix = _url.Prefix + folder,
             Delimiter = "/",
             MaxKeys = PageNames,
-            StartAfter = after.Length == 0 ? null : url.Prefix + after,
+            StartAfter = after.Length == 0 ? null : _url.Prefix + after,
         };
         do
         {
@@ -172,25 +192,8 @@ internal sealed class S3ArchiveStore(ArchiveUrl.OfBucket url, AWSCredentials? cr
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
             // The SDK passes on the exceptions of sockets, TLS, XML and its sources of credentials as they are.
-            var reason = limit.IsCancellationRequested ? "no answer in time" : WithoutSecrets(ReasonOf(failed)).ReplaceLineEndings(" ");
-            throw new StorageException($"cannot {act} s3://{url.Bucket}/{url.Prefix}{name}: {reason}");
+            var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
+            throw new StorageException($"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}");
         }
-    }
-
-    /// <summary>A server's own text is left out: it may quote the request, with credentials from any source.</summary>
-    internal static string ReasonOf(Exception failed) => failed is AmazonServiceException { StatusCode: not 0 } answer
-        ? $"status {(int)answer.StatusCode}, {answer.ErrorCode ?? answer.StatusCode.ToString()}"
-        : failed.Message;
-
-    /// <summary>.NET's error quotes an invalid header.</summary>
-    private static string WithoutSecrets(string message)
-    {
-        foreach (var variable in SecretVariables)
-        {
-            if (Environment.GetEnvironmentVariable(variable)?.Trim() is { Length: > 0 } secret)
-                message = message.Replace(secret, "***", StringComparison.Ordinal);
-        }
-
-        return message;
     }
 }

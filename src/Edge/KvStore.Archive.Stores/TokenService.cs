@@ -21,7 +21,7 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
     public AmazonSecurityTokenServiceConfig Configure()
     {
         var config = new AmazonSecurityTokenServiceConfig { MaxErrorRetry = 2, HttpClientFactory = Http };
-        var region = Region ?? FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName ?? "us-east-1";
+        var region = Region ?? ConfiguredRegion.Find() ?? ConfiguredRegion.Default;
         // Only the setter turns off the SDK's search for a region, which would erase the endpoint; the request would then go to Amazon.
         if (ConfiguredEndpoint.Of(config) is { } endpoint)
             (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region);

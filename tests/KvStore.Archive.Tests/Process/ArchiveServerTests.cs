@@ -98,7 +98,7 @@ public sealed class ArchiveServerTests
         var status = (await client.Maintenance.StatusAsync()).Archive;
         await server.TerminateAsync();
 
-        status.Problem.Should().EndWith("status 403, AccessDenied");
+        status.Problem.Should().Contain("status 403, AccessDenied: refused GET /bucket");
         status.LagMs.Should().BePositive();
         server.Process.ExitCode.Should().Be(0);
         server.Process.Errors.Should().Contain("cannot write the archive").And.Contain("stopped before the archive was known to have");
@@ -107,6 +107,7 @@ public sealed class ArchiveServerTests
 
     [Theory]
     [InlineData("invalid --archive-url: credentials do not belong into the URL", "--archive-url", "s3://key:hush@bucket")]
+    [InlineData("invalid --archive-url: the URL has a directory bucket", "--archive-url", "s3://fast--euw1-az1--x-s3/p?endpoint=http://127.0.0.1:1")]
     [InlineData("--archive-key-file has no effect without --archive-url", "--archive-key-file", "/dev/null")]
     [InlineData("--archive-retention has no effect without --archive-url", "--archive-retention", "1h")]
     [InlineData("it has no key", "--archive-url", "file:///nonexistent", "--archive-key-file", "/dev/null")]

@@ -1,3 +1,5 @@
+using Amazon.S3;
+using Amazon.S3.Model;
 using KvStore.Archive.Stores;
 using KvStore.Platform;
 using KvStore.Simulation;
@@ -60,6 +62,33 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         }
     }
 
+    /// <summary>The store also takes the lifecycle rule of the manual.</summary>
+    [Fact]
+    public async Task S3_WithObjectLock_CreatesOnce_AndADeleteOnlyHidesTheObject()
+    {
+        using var administrator = minio.Administrator();
+        await administrator.PutBucketAsync(new PutBucketRequest { BucketName = "locked", ObjectLockEnabledForBucket = true });
+        var retention = new ObjectLockRule { DefaultRetention = new() { Mode = ObjectLockRetentionMode.Compliance, Days = 1 } };
+        await administrator.PutObjectLockConfigurationAsync(
+            new() { BucketName = "locked", ObjectLockConfiguration = new() { ObjectLockEnabled = ObjectLockEnabled.Enabled, Rule = retention } });
+        var rule = new LifecycleRule
+        {
+            Status = LifecycleRuleStatus.Enabled,
+            Filter = new() { LifecycleFilterPredicate = new LifecyclePrefixPredicate { Prefix = "p/" } },
+            NoncurrentVersionExpiration = new() { NoncurrentDays = 1 },
+            Expiration = new() { ExpiredObjectDeleteMarker = true },
+        };
+        await administrator.PutLifecycleConfigurationAsync("locked", new LifecycleConfiguration { Rules = [rule] });
+        using var store = Minio.Open(minio.Url("p", bucket: "locked"));
+
+        (store.TryCreate("h/changes/1", new byte[3]), store.TryCreate("h/changes/1", new byte[1])).Should().Be((true, false));
+        store.Delete("h/changes/1");
+
+        store.Read("h/changes/1").Should().BeNull();
+        store.List("h/changes", "").Should().BeEmpty();
+        (await administrator.ListVersionsAsync("locked")).Versions.Should().ContainSingle(version => version.IsDeleteMarker != true).Which.Size.Should().Be(3);
+    }
+
     [Fact]
     public void S3_ListsMoreThanOnePage()
     {
@@ -77,8 +106,8 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         using var missing = Minio.Open(minio.Url("p", bucket: "missing"));
         using var denied = Minio.Open(minio.Url("p"), password: "wrong");
 
-        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: status 404, NoSuchBucket");
-        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: status 403, SignatureDoesNotMatch");
+        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: status 404, NoSuchBucket: *does not exist*");
+        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: status 403, SignatureDoesNotMatch: *signature*");
     }
 
     [Fact]
@@ -116,6 +145,13 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
     [InlineData("s3://host:9000/bucket", "the name of a bucket*")]
     [InlineData("s3://key:se/cret@bucket/p", "credentials do not belong*")]
     [InlineData("s3://bucket/p?endpoint=http://key:secret%40host", "credentials do not belong*")]
+    [InlineData("s3://secret--euw1-az1--x-s3/p", "*a directory bucket*")]
+    [InlineData("s3://secret--euw1-az1--xa-s3/p", "*a directory bucket*")]
+    [InlineData("s3://secret--table-s3", "*a table bucket*")]
+    [InlineData("s3://secret--ol-s3", "*an Object Lambda access point*")]
+    [InlineData("s3://secret.mrap/p", "*a Multi-Region Access Point*")]
+    [InlineData("s3://arn:aws:s3:::secret/p", "*an ARN*")]
+    [InlineData("s3://bucket/p?path-style=no", "the options are*path-style=false*")]
     [InlineData("s3://bucket/a/../b", "the prefix must not*")]
     [InlineData("s3://bucket/p?password=secret", "the options are*")]
     [InlineData("s3://bucket/p?endpoint=host:9000", "the options are*")]

@@ -131,12 +131,12 @@ public sealed class AssumedRoleTests : IDisposable
 
     [Fact]
     public async Task Refusal_NamesTheRoleAndTheHost_AndNotTheToken() => await Found(WebIdentity("forbidden")).Awaiting(found => found.GetCredentialsAsync())
-        .Should().ThrowAsync<AmazonClientException>().WithMessage("cannot assume the role forbidden at 127.0.0.1:1: status 403, AccessDenied");
+        .Should().ThrowAsync<AmazonClientException>().Where(failed => failed.Message == "cannot assume the role forbidden at 127.0.0.1:1: status 403, AccessDenied: ***");
 
     private AssumeRoleWithWebIdentityCredentials WebIdentity(string role) => new(_folder.Combine("token"), role, "session");
 
     private FoundCredentials Found(AWSCredentials credentials, string? region = null, string? store = null) =>
-        new(() => Task.FromResult(credentials), new TokenService(region, store, _aws));
+        new(() => Task.FromResult(credentials), new TokenService(region, store, _aws), new Secrets());
 
     private void Set(string name, string? value)
     {

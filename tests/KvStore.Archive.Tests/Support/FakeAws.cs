@@ -36,7 +36,7 @@ internal sealed class FakeAws : HttpClientFactory
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
         {
             var authorization = request.Headers.NonValidated.TryGetValues("Authorization", out var values) ? values.ToString() : "";
-            var (status, body) = aws.Answer(request.RequestUri!, authorization, await request.Content!.ReadAsStringAsync(cancellationToken));
+            var (status, body) = aws.Answer(request.RequestUri!, authorization, request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken));
             return new HttpResponseMessage(status) { Content = new StringContent(body) };
         }
     }

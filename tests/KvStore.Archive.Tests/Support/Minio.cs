@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Amazon.Runtime;
+using Amazon.S3;
 using KvStore.Archive.Stores;
 using KvStore.Testing;
 
@@ -32,6 +33,9 @@ public sealed class Minio : IAsyncLifetime
 
     internal static S3ArchiveStore Open(string url, string password = Password) =>
         new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password));
+
+    internal AmazonS3Client Administrator() =>
+        new(new BasicAWSCredentials(User, Password), S3ArchiveStore.Configure((ArchiveUrl.OfBucket)ArchiveUrl.Parse(Url(""))));
 
     public async ValueTask InitializeAsync()
     {

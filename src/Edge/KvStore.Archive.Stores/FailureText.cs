@@ -1,0 +1,48 @@
+using System.Security.Authentication;
+using System.Text.RegularExpressions;
+using Amazon.Runtime;
+using Amazon.S3;
+
+namespace KvStore.Archive.Stores;
+
+/// <summary>Says in one line why a request to S3 or STS has failed, in the words of whoever refused it.</summary>
+internal static partial class FailureText
+{
+    /// <summary>Amazon's refusals name a user, an action, an object and a policy. A proxy may send a whole page.</summary>
+    private const int LettersMax = 700;
+
+    /// <summary>How the SDK's own text begins, for an answer in which it has found no message.</summary>
+    private const string NoMessage = "Error making request with Error Code";
+
+    public static string Of(Exception failed, Secrets secrets)
+    {
+        var text = secrets.HideIn(failed is AmazonServiceException { StatusCode: not 0 } answer ? OfAnswer(answer) : OfCauses(failed));
+        text = Blanks().Replace(text, " ").TrimEnd(' ', ':');
+        return text.Length <= LettersMax ? text : text[..LettersMax] + "...";
+    }
+
+    private static string OfAnswer(AmazonServiceException answer)
+    {
+        var explanation = answer.Message.StartsWith(NoMessage, StringComparison.Ordinal) ? (answer as AmazonS3Exception)?.ResponseBody : answer.Message;
+        var hint = answer.ErrorCode is "SecondLevelDomainForbidden" or "PathStyleDomainForbidden" ? " (add path-style=false to the URL)" : "";
+        return $"status {(int)answer.StatusCode}, {answer.ErrorCode ?? answer.StatusCode.ToString()}{hint}: {explanation}";
+    }
+
+    /// <summary>Why TLS has failed is only in an inner exception.</summary>
+    private static string OfCauses(Exception failed)
+    {
+        var text = failed.Message.Replace(", see inner exception.", "", StringComparison.Ordinal);
+        for (var cause = failed.InnerException; cause is not null; cause = cause.InnerException)
+        {
+            if (!text.Contains(cause.Message, StringComparison.Ordinal))
+                text += ": " + cause.Message;
+            if (cause is AuthenticationException && cause.Message.Contains("Chain", StringComparison.OrdinalIgnoreCase))
+                return text + "; for a private CA, set SSL_CERT_FILE to the file with its certificate";
+        }
+
+        return text;
+    }
+
+    [GeneratedRegex(@"[\s\p{C}]+")]
+    private static partial Regex Blanks();
+}

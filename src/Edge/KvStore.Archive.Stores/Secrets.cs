@@ -1,0 +1,41 @@
+using System.Collections.Immutable;
+using System.Text.RegularExpressions;
+using Amazon.Runtime;
+
+namespace KvStore.Archive.Stores;
+
+/// <summary>Keeps credentials out of errors. A server may quote the request, and .NET quotes an invalid header. Any thread.</summary>
+internal sealed partial class Secrets
+{
+    /// <summary>A renewal brings four. Those of a request that is still under way must not have been forgotten.</summary>
+    private const int KnownMax = 32;
+
+    private static readonly string[] Variables = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
+
+    private ImmutableList<string> _known = [];
+
+    public ImmutableCredentials Note(ImmutableCredentials credentials)
+    {
+        Array.ForEach([credentials.AccessKey, credentials.SecretKey, credentials.Token ?? ""], secret => Note(secret));
+        return credentials;
+    }
+
+    public string Note(string secret)
+    {
+        ImmutableInterlocked.Update(ref _known, known => known.Contains(secret) ? known : (known.Count < KnownMax ? known : known.RemoveAt(0)).Add(secret));
+        return secret;
+    }
+
+    public string HideIn(string text)
+    {
+        var secrets = Volatile.Read(ref _known).Concat(Variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
+            .Select(static secret => secret.Trim()).Where(static secret => secret.Length > 0);
+        // The longest first, because one may be a part of another.
+        foreach (var secret in secrets.OrderByDescending(static secret => secret.Length))
+            text = text.Replace(secret, "***", StringComparison.Ordinal).Replace(Uri.EscapeDataString(secret), "***", StringComparison.Ordinal);
+        return Signature().Replace(text, "***");
+    }
+
+    [GeneratedRegex("(?<=Signature=|<SignatureProvided>)[0-9a-f]+")]
+    private static partial Regex Signature();
+}
