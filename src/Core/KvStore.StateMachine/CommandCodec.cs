@@ -5,6 +5,8 @@ namespace KvStore.StateMachine;
 /// <summary>A <c>kvstore.command.Command</c>, read without copying.</summary>
 public readonly ref struct CommandFields
 {
+    public const int MicrosField = 3;
+
     private const int RequestIdField = 1;
     private const int CallerField = 2;
 
@@ -12,6 +14,9 @@ public readonly ref struct CommandFields
 
     /// <summary>The encoded <c>Caller</c>; empty if the request needs none.</summary>
     public ReadOnlySpan<byte> Caller { get; init; }
+
+    /// <summary>When the leader put it into its log, in microseconds since 1970; zero if it did not say. Applying never depends on it.</summary>
+    public long Micros { get; init; }
 
     /// <summary>The field number of the operation. A number that this version does not know is kept.</summary>
     public CommandKind Kind { get; init; }
@@ -24,7 +29,7 @@ public readonly ref struct CommandFields
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CommandFields command)
     {
-        ulong request = 0;
+        ulong request = 0, micros = 0;
         ReadOnlySpan<byte> caller = default, operation = default;
         var kind = CommandKind.None;
         command = default;
@@ -36,6 +41,7 @@ public readonly ref struct CommandFields
             {
                 case RequestIdField when type == Wire.WireType.Varint: request = number; break;
                 case CallerField when type == Wire.WireType.LengthDelimited: caller = bytes; break;
+                case MicrosField when type == Wire.WireType.Varint: micros = number; break;
                 case >= (int)CommandKind.Put when type == Wire.WireType.LengthDelimited:
                     kind = (CommandKind)field;
                     operation = bytes;
@@ -44,7 +50,7 @@ public readonly ref struct CommandFields
             }
         }
 
-        command = new CommandFields { Request = new RequestId(request), Caller = caller, Kind = kind, Operation = operation };
+        command = new CommandFields { Request = new RequestId(request), Caller = caller, Micros = (long)micros, Kind = kind, Operation = operation };
         return true;
     }
 }
