@@ -22,6 +22,7 @@ memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
 large-heap    Server   LargeHeapTests KVSTORE_HEAP_MB=4096
 client        Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
 lost-cluster  Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10
+outage        Archive  OutageTests KVSTORE_OUTAGE_SECONDS=300
 kubernetes    Archive  KubernetesRevertTests,KubernetesDecodingTests KVSTORE_KUBERNETES=1
 takeovers     Interop  TakeoverUnderLoadTests,LongTakeoverComparisonTests KVSTORE_TAKEOVERS=20
 takeover-size Interop  TakeoverUnderLoadTests KVSTORE_TAKEOVER_MB=200

@@ -18,14 +18,20 @@ public interface IArchiveStore
     {
     }
 
+    /// <summary>Like <see cref="Read"/> for each. A store far away may fetch them at once.</summary>
+    IReadOnlyList<byte[]?> ReadAll(List<string> names) => names.ConvertAll(Read);
+
     /// <summary>The objects in a folder whose whole names are greater than <paramref name="after"/>, in ordinal order.</summary>
     IReadOnlyList<ListedObject> List(string folder, string after);
 
     /// <summary>The names of the folders at the top.</summary>
     IReadOnlyList<string> ListFolders();
 
-    /// <summary>Does nothing if the object does not exist.</summary>
+    /// <summary>Does nothing if the object does not exist. <see cref="StorageFailure.PermissionDenied"/>: the store keeps it on purpose.</summary>
     void Delete(string name);
+
+    /// <summary>Like <see cref="Delete"/> for each, in any order. After a failure, any of them may be gone.</summary>
+    void DeleteAll(List<string> names) => names.ForEach(Delete);
 }
 
 /// <summary>An object's name, with its folder, and its size.</summary>

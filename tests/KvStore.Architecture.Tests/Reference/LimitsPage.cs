@@ -98,7 +98,7 @@ internal static class LimitsPage
             Row("Largest request, whatever `--max-request-bytes` allows", static budget => Math.Min(budget.Requests(new LoadRefusals(TimeProvider.System, onRefused: null)).RequestBytesMax, RequestSizes.RequestBytesMax)),
             Row("Largest response that is built in memory", static budget => budget.Limit(_node, new EntryLimits()).Applier.ResponseBytesMax),
             Row("Events of one revision", static budget => budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax),
-            Row("Changes that wait for the archive", static budget => budget.ArchiveQueueBytes()),
+            Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveQueueBytes()),
         ]);
     }
 
@@ -129,7 +129,7 @@ internal static class LimitsPage
         var archive = Defaults<ArchiveOptions>();
         return
         [
-            ("Time between two uploads of changes, unless they fill an object", Time(archive.SegmentInterval)),
+            ("Time between two uploads of changes, unless they fill an object (`--archive-interval`)", Time(archive.SegmentInterval)),
             ("Interval at which a follower checks that its changes are archived", Time(archive.CheckInterval)),
             ("Interval at which small objects are merged and old ones removed", Time(archive.UpkeepInterval)),
             ("Longest time between two bases, if there are changes", Time(archive.BaseInterval)),

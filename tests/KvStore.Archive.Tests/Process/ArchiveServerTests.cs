@@ -57,6 +57,24 @@ public sealed class ArchiveServerTests
     }
 
     [Fact]
+    public async Task Interval_SpacesTheUploads_AndAStartWithoutTheArchiveRemovesTheQueue()
+    {
+        await using var member = new ArchivingMember { Flags = ["--archive-interval", "20s"] };
+        await member.InitializeAsync();
+        int Uploads() => Directory.GetFiles(member.Folder.Combine("archive"), "*", SearchOption.AllDirectories).Count(static path => path.Contains("/changes/", StringComparison.Ordinal));
+        var before = Uploads();
+        await member.Client.Kv.PutAsync("key", "value");
+        await Until.TrueAsync("a lag", async () => (await member.Client.Maintenance.StatusAsync()).Archive.LagMs > 1500);
+        Uploads().Should().Be(before);
+        await member.Server.TerminateAsync();
+        Uploads().Should().Be(before + 1);
+
+        Directory.Exists(member.Folder.Combine("data/member/archive-queue")).Should().BeTrue();
+        await member.StartAsync(member.Server.With("--archive-url=", "--archive-interval=450ms"));
+        Directory.Exists(member.Folder.Combine("data/member/archive-queue")).Should().BeFalse();
+    }
+
+    [Fact]
     public async Task ArchiveInTheDataDirectory_AndAReplacedKey_AreWarnedOf()
     {
         await using var owner = new ArchivingMember();
@@ -113,6 +131,9 @@ public sealed class ArchiveServerTests
     [InlineData("it has no key", "--archive-url", "file:///nonexistent", "--archive-key-file", "/dev/null")]
     [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "-1h")]
     [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "7")]
+    [InlineData("--archive-interval has no effect without --archive-url", "--archive-interval", "2s")]
+    [InlineData("expected a time from 100ms to 20s", "--archive-url", "file:///nonexistent", "--archive-interval", "1m")]
+    [InlineData("expected a size of at least 16MiB", "--archive-url", "file:///nonexistent", "--archive-queue-bytes", "100")]
     public async Task InvalidFlags_AreRefused(string message, params string[] flags)
     {
         using var folder = new TestFolder();

@@ -11,7 +11,7 @@ internal sealed class ArchivedCluster
 {
     public const ulong DefaultHistory = 0xA1;
 
-    public static readonly ArchiveOptions Usual = new() { QueueBytes = 64 << 10, Retention = TimeSpan.Zero };
+    public static readonly ArchiveOptions Usual = new() { QueueBytes = 64 << 10, LogSegmentBytes = 4 << 10, Retention = TimeSpan.Zero };
 
     /// <summary>Upkeep in seconds instead of minutes.</summary>
     public static readonly ArchiveOptions Hurried = Usual with
@@ -34,7 +34,10 @@ internal sealed class ArchivedCluster
         {
             _ways[member] = new FaultyArchiveStore(Cluster.World, Store);
             member.BeforeStart = (platform, node) =>
-                (platform with { Changes = _archivers[member] = new SimulatedArchiver(member.Process, Options, history) }, node);
+            {
+                var gaps = new GapJudge(Cluster.World, Options, member.Disk);
+                return (platform with { Changes = _archivers[member] = new SimulatedArchiver(member.Process, Options, QueueDirectory.Of(member.Disk, node), gaps, history) }, node);
+            };
             Start(member);
         }
 
@@ -60,12 +63,17 @@ internal sealed class ArchivedCluster
 
     public string State => Of(Leader).State(Leader.Node!);
 
+    /// <summary>How many objects each read or deletion of a group had.</summary>
+    public IEnumerable<int> GroupSizes => _ways.Values.SelectMany(static way => way.GroupSizes);
+
     public bool IsStoreDown
     {
         set => _ways.Values.ToList().ForEach(way => way.IsDown = value);
     }
 
     public static ArchiveKeys KeysOf(params char[] digits) => ArchiveKeys.Parse(string.Join('\n', digits.Select(static digit => new string(digit, 64))));
+
+    public static string QueueOf(TestMember member) => QueueDirectory.Of(member.Disk, new Node.NodeOptions { DataDirectory = "data" }).Path;
 
     public SimulatedArchiver Of(TestMember member) => _archivers[member];
 
@@ -77,7 +85,7 @@ internal sealed class ArchivedCluster
         Of(member).Start(member.Node!, _ways[member], () => Keys);
     }
 
-    /// <summary>An idle member flushes its store, and so starts again with an empty queue.</summary>
+    /// <summary>An idle member flushes its store, and so applies nothing again at its start.</summary>
     public void RestartIdle(TestMember member)
     {
         Run(120);

@@ -123,9 +123,10 @@ public sealed class ArchiveWriterTests
     [Fact]
     public void OutageLongerThanTheQueue_KeepsTheOldestChanges_ThenLeavesAGapAndWritesABase()
     {
-        var archive = new ArchivedCluster(1).UntilArchived();
+        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueBytes = 16 << 10, QueueFileBytesMax = 52 << 10 }).UntilArchived();
         archive.IsStoreDown = true;
         var states = archive.Write(25, valueBytes: 1000);
+        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.WaitingBytes <= 52 << 10 && health.TimeLeft == TimeSpan.Zero);
         archive.IsStoreDown = false;
         archive.Run(3);
 
@@ -144,7 +145,7 @@ public sealed class ArchiveWriterTests
     [Fact]
     public void ChangeLargerThanTheQueue_LeavesTheMomentBeforeItRestorable()
     {
-        var archive = new ArchivedCluster(1).UntilArchived();
+        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueFileBytesMax = 80_000 }).UntilArchived();
         archive.Put();
         var (before, state) = (archive.Put(), archive.State);
         archive.Put("large", new string('x', 100_000));
@@ -165,7 +166,7 @@ public sealed class ArchiveWriterTests
     }
 
     [Fact]
-    public void RestartsDuringAnOutage_LeaveAGap_AndAreNotTakenForACopy()
+    public void RestartsThatLoseTheQueue_LeaveAGap_AndAreNotTakenForACopy()
     {
         var archive = new ArchivedCluster(1).UntilArchived();
         archive.Write(1);
@@ -174,7 +175,11 @@ public sealed class ArchiveWriterTests
         {
             archive.IsStoreDown = true;
             archive.Write(1);
-            archive.RestartIdle(archive.Leader);
+            archive.Run(120);
+            var member = archive.Leader;
+            member.Kill();
+            member.Disk.DeleteDirectory(ArchivedCluster.QueueOf(member));
+            archive.Start(member);
         }
 
         archive.IsStoreDown = false;
@@ -276,6 +281,7 @@ public sealed class ArchiveWriterTests
         archive.UntilArchived().Put();
         archive.Restore().Should().NotBe(archive.State);
 
+        archive.Of(archive.Leader).Archiver!.FinishQueue();
         archive.Of(archive.Leader).Archiver!.FinishWriting();
 
         archive.ShouldBeWholeAndCurrent();

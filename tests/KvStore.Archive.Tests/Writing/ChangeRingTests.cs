@@ -4,35 +4,33 @@ namespace KvStore.Archive.Tests;
 
 public sealed class ChangeRingTests
 {
-    /// <summary>With real threads: the adder laps the reader all the time, and the reader must notice each time.</summary>
+    /// <summary>With real threads, and a ring that is full most of the time.</summary>
     [Fact]
-    public async Task ReaderBesideTheAdder_NeverTakesOverwrittenBytes()
+    public async Task TakerBesideTheAdder_GetsEachAddedChangeWhole()
     {
+        const int Changes = 20_000;
         var ring = new ChangeRing(1000);
-        var (end, intact) = (0L, 0);
+        static byte[] ResultsOf(ulong i) => [.. Enumerable.Repeat((byte)i, (int)(i % 200))];
         var adding = Task.Run(() =>
         {
-            for (var i = 1UL; Volatile.Read(ref intact) < 20_000; i++)
+            for (var i = 1UL; i <= Changes; i++)
             {
-                var results = Enumerable.Repeat((byte)i, (int)(i % 200)).ToArray();
-                ring.Offer(new QueuedChange(default, new ChangePoint(new LogIndex(i), 1, default), 0, results.Length), results);
-                Volatile.Write(ref end, ring.End);
+                var (change, results) = (new QueuedChange(default, new ChangePoint(new LogIndex(i), 1, default), 0, (int)(i % 200), ChangeTraits.None), ResultsOf(i));
+                SpinWait.SpinUntil(() => ring.TryAdd(change, results));
             }
         });
-        var wrong = 0;
-        while (intact < 20_000)
+        for (var i = 1UL; i <= Changes; i++)
         {
-            var offset = ring.Start;
-            if (offset >= Volatile.Read(ref end) || !ring.TryRead(offset, out var change))
-                continue;
-            var results = new byte[change.ResultBytes];
-            if (!ring.TryCopyResults(offset, results))
-                continue;
-            wrong += results.Length == (int)(change.Point.Index.Value % 200) && !results.AsSpan().ContainsAnyExcept((byte)change.Point.Index.Value) ? 0 : 1;
-            Interlocked.Increment(ref intact);
+            SpinWait.SpinUntil(() => ring.UsedBytes > 0);
+            ring.AddSums(ring.Start, ring.HeadAt(ring.Start));
+            var change = ring.HeadAt(ring.Start);
+            var (first, second) = ring.Between(ring.Start + QueuedChange.HeadBytes, ring.Start + change.Bytes);
+            byte[] results = [.. first.Span, .. second.Span];
+            if (change.Point.Index.Value != i || !change.IsIntact || change.ResultSum != Crc32C.Of(results) || !results.SequenceEqual(ResultsOf(i)))
+                Assert.Fail($"change {i} is not whole");
+            ring.Release(ring.Start + change.Bytes);
         }
 
         await adding;
-        wrong.Should().Be(0);
     }
 }

@@ -152,6 +152,8 @@ public sealed class CopiedClusterTests
     /// <summary>The archive of a release that does not know the command.</summary>
     private sealed class WithoutBranches(IChangeObserver archive) : IChangeObserver
     {
+        public long NowMicros => archive.NowMicros;
+
         public void OnStore(IOrderedStore store, LogIndex applied, Revision current) => archive.OnStore(store, applied, current);
 
         public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)

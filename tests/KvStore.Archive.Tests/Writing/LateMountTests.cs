@@ -65,7 +65,8 @@ public sealed class LateMountTests
 
         _archive.Store.Objects.Clear();
         _archive.Write(1);
-        _archive.Run(300);
+        // Five minutes, on a clock that may be 2 % slow.
+        _archive.Run(307);
 
         Health.Gaps.Should().Be(1);
         _archive.ShouldBeWholeAndCurrent();

@@ -40,8 +40,9 @@ internal static class MadeArchive
                 rows.Clear();
                 results.Clear();
                 StoredRevisions.TryPut(rows, new ItemRevision(new Revision(last + 1), 0), isTombstone: false, NextPair(), scratch, out _);
-                ArchivedChange.TryWriteResults(results, rows.Read(), int.MaxValue);
-                results.WrittenSpan.CopyTo(ArchivedChange.Begin(body, new ArchivePosition(End().Index, End().Revision, header.Time), results.WrittenCount));
+                var written = rows.Read();
+                ArchivedChange.WriteResults(results, ref written, int.MaxValue);
+                results.WrittenSpan.CopyTo(ArchivedChange.Begin(body, new ArchivePosition(End().Index, End().Revision, header.Time), isDatedLate: false, results.WrittenCount));
             }
 
             header = header with { Number = header.Number + 1, After = header.End.Index, End = End() };

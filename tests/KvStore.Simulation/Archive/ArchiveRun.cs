@@ -11,7 +11,7 @@ namespace KvStore.Simulation;
 
 /// <summary>
 /// The archive of a <see cref="NodeRun"/>: a faulty store, members whose clocks differ, and restores at random times. Each restored state must
-/// be one that a member had, a moment must stay restorable for the retention, a gap must have a cause, and in the end the archive
+/// be one that a member had at that time, a moment must stay restorable for the retention, a gap must have a cause, and in the end the archive
 /// must have everything.
 /// </summary>
 public sealed class ArchiveRun
@@ -26,7 +26,11 @@ public sealed class ArchiveRun
     private readonly ArchiveKeys _keys;
     private readonly int _faultPercent;
     private readonly SortedDictionary<MemberId, (SimulatedArchiver Archiver, FaultyArchiveStore Store)> _members = [];
+    private readonly SortedDictionary<MemberId, GapJudge> _judges = [];
     private readonly SortedList<LogIndex, string> _states = [];
+
+    /// <summary>When the first member had applied each entry, by the true clock.</summary>
+    private readonly SortedList<LogIndex, DateTime> _appliedAt = [];
     private readonly List<(LogIndex Index, DateTime Time)> _restored = [];
     private readonly Prng _sampling;
     private Instant _downUntil;
@@ -41,6 +45,9 @@ public sealed class ArchiveRun
         _options = new ArchiveOptions
         {
             QueueBytes = 1 << (int)chance.Between(14, 18),
+            QueueFileBytesMax = 1L << (int)chance.Between(16, 24),
+            LogSegmentBytes = run.Options.Wal.SegmentBytes,
+            FullStorePauseMax = TimeSpan.FromSeconds(10),
             Retention = TimeSpan.FromSeconds(chance.Chance(1, 3) ? 0 : chance.Between(8, 30)),
             CheckInterval = TimeSpan.FromSeconds(1),
             ChecksBeforeGap = 2,
@@ -58,6 +65,8 @@ public sealed class ArchiveRun
 
     private SimulatedWorld World => _run.World;
 
+    private DateTime Now => SimulatedArchiver.Epoch + new TimeSpan(World.Now.Ticks);
+
     /// <summary>The least that a hundred seeds must reach: about a quarter of the average.</summary>
     public static SeedReport NewReport() => new(Minimums, answeredPerSeed: 300);
 
@@ -68,6 +77,8 @@ public sealed class ArchiveRun
         ["fault: upload delayed"] = 60,
         ["fault: upload repeated"] = 60,
         ["fault: upload repeated late"] = 60,
+        ["fault: archive's store is full"] = 15,
+        ["archive: the queue's disk failed"] = 5,
         ["archive: writes because this member leads"] = 120,
         ["archive: writes because the leader does not write"] = 65,
         ["archive: Gap"] = 25,
@@ -75,11 +86,13 @@ public sealed class ArchiveRun
         ["archive: Merged"] = 500,
         ["archive: Expired"] = 35,
         ["a restored state was compared"] = 500,
+        ["a restored time was compared"] = 100,
     };
 
-    internal SimulatedArchiver Observe(SimulatedProcess process)
+    internal SimulatedArchiver Observe(SimulatedProcess process, SimulatedDisk disk)
     {
-        var archiver = new SimulatedArchiver(process, _options, History)
+        _judges.TryAdd(process.Member, new GapJudge(World, _options, disk));
+        var archiver = new SimulatedArchiver(process, _options, QueueDirectory.Of(disk, _run.Options), _judges[process.Member], History)
         {
             ClockError = World.Between(-ClockErrorMax, ClockErrorMax),
             OnNeedlessLoss = problem => World.Fail(problem),
@@ -92,6 +105,8 @@ public sealed class ArchiveRun
 
     internal void OnApplied(MemberId member, KvNode node, LogIndex index)
     {
+        if (_appliedAt.Count == 0 || index > _appliedAt.Keys[^1])
+            _appliedAt[index] = Now;
         if (index.Value % 8 == 0 && !_states.ContainsKey(index))
             _states[index] = _members[member].Archiver.State(node);
     }
@@ -123,6 +138,7 @@ public sealed class ArchiveRun
             return;
         }
 
+        _store.CapacityBytes = long.MaxValue;
         foreach (var (archiver, store) in _members.Values)
             (archiver.HangsUntil, store.IsDown, store.FaultPercent) = (default, false, 0);
     });
@@ -130,6 +146,14 @@ public sealed class ArchiveRun
     private void Disturb()
     {
         var until = World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(12));
+        if (World.Chance.Chance(1, 5))
+        {
+            World.Sometimes("fault: archive's store is full");
+            _store.CapacityBytes = _store.UsedBytes + World.Chance.Below(20_000);
+            World.After(until, () => _store.CapacityBytes = long.MaxValue);
+            return;
+        }
+
         if (World.Chance.Chance(2, 3) && _members.TryGetValue((_run.Leader ?? _run.AnyMember()).Id, out var leader))
         {
             World.Sometimes("fault: archive's threads hang");
@@ -172,7 +196,7 @@ public sealed class ArchiveRun
     {
         var spans = ArchiveSpans.Of(reader);
         bool IsOffered(LogIndex index) => spans.Exists(span => span.Start.Index <= index && index <= span.End.Index);
-        var oldest = SimulatedArchiver.Epoch + new TimeSpan(World.Now.Ticks) - _options.Retention;
+        var oldest = Now - _options.Retention;
         if (_restored.Find(moment => (_options.Retention == TimeSpan.Zero || moment.Time >= oldest) && !IsOffered(moment.Index)) is { Index.Value: > 0 } lost)
             World.Fail($"the archive has lost entry {lost.Index} of {ArchiveTimes.Text(lost.Time)}; it has {string.Join(", ", spans)}");
         var offered = _states.Keys.Where(IsOffered).ToList();
@@ -200,6 +224,11 @@ public sealed class ArchiveRun
             .Any(change => change.At.Index > reached.Index && change.At.Index <= replay.SpanEnd.Index);
         if (reached.Time > time || !isLast || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index))))
             World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
+        // All that a client may have seen before that time must be there, however late the member that archived it has applied it.
+        var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - ClockErrorMax).Key;
+        if (applied > reached.Index && applied <= replay.SpanEnd.Index && ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(applied)) is var later && StateText.Of(later) != state)
+            World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, but entry {applied} was applied at {ArchiveTimes.Text(_appliedAt[applied])}");
+        World.Sometimes("a restored time was compared");
     }
 
     private void Judge(Action<ArchiveReader> judge)

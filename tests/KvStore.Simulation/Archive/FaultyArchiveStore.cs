@@ -13,6 +13,20 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
 
     public bool IsDown { get; set; }
 
+    public List<int> GroupSizes { get; } = [];
+
+    public IReadOnlyList<byte[]?> ReadAll(List<string> names)
+    {
+        GroupSizes.Add(names.Count);
+        return names.ConvertAll(Read);
+    }
+
+    public void DeleteAll(List<string> names)
+    {
+        GroupSizes.Add(names.Count);
+        names.ForEach(Delete);
+    }
+
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         var sent = content.ToArray();
@@ -33,6 +47,19 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
 
     private bool IsFaulty => FaultPercent > 0 && world.Chance.Chance(FaultPercent, 100);
 
+    /// <summary>Nobody waits for the answer to a late request.</summary>
+    private static void Unheard(Func<bool> change)
+    {
+        try
+        {
+            change();
+        }
+        catch (StorageException)
+        {
+            // The store is full.
+        }
+    }
+
     private T Ask<T>(Func<T> ask) => IsDown || (IsFaulty && world.Chance.Chance(1, 8)) ? throw new StorageException("the store does not answer") : ask();
 
     private bool Change(string what, Func<bool> change)
@@ -52,7 +79,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 break;
             case 2:
                 world.Sometimes($"fault: {what} delayed");
-                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () => change());
+                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () => Unheard(change));
                 break;
             case 3:
                 world.Sometimes($"fault: {what} repeated");
@@ -60,7 +87,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 return change();
             default:
                 world.Sometimes($"fault: {what} repeated late");
-                world.After(world.Between(TimeSpan.Zero, DelayMax), () => change());
+                world.After(world.Between(TimeSpan.Zero, DelayMax), () => Unheard(change));
                 return change();
         }
 

@@ -4,13 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Knows, without the archive's own queue, which changes one process may lack: those that it never applied, and those that did not fit
-/// beside the changes which it took for not archived. A gap without such a change was needless.
+/// Knows, without the archive's own queue, which changes one member may lack: those that it never applied, those that a kill or a loss of
+/// power took before they were in its files, and those that did not fit. A gap without such a change was needless. It outlives a process.
 /// </summary>
-internal sealed class GapJudge(int queueBytes)
+public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions options, SimulatedDisk disk)
 {
     /// <summary>More than the queue adds to the rows of an entry: its head, and the name of a user.</summary>
-    private const int EntryBytes = 96;
+    private const int EntryBytes = 104;
 
     /// <summary>More than the tags and lengths of a row.</summary>
     private const int RowBytes = 16;
@@ -18,16 +18,29 @@ internal sealed class GapJudge(int queueBytes)
     private readonly Queue<(LogIndex Index, int Bytes)> _waiting = [];
     private LogIndex _lackedUpTo;
     private long _waitingBytes;
+    private long _bytesInMemory;
     private LogIndex _applied;
+    private LogIndex _inFiles;
+    private long _powerLosses;
+    private Instant? _lastFull;
+
+    /// <summary>The archive's last change. A queue that knows it may let the changes up to it go.</summary>
+    public LogIndex KnownEnd { get; set; }
+
+    public void OnStart()
+    {
+        _applied = disk.PowerLosses == _powerLosses ? _inFiles : LogIndex.Zero;
+        (_powerLosses, _bytesInMemory, KnownEnd) = (disk.PowerLosses, 0, LogIndex.Zero);
+    }
 
     public void OnStore(LogIndex applied)
     {
         if (applied > _applied)
-            _lackedUpTo = applied;
-        _applied = applied;
+            _lackedUpTo = LogIndex.Max(_lackedUpTo, applied);
+        (_applied, _inFiles) = (applied, LogIndex.Min(_inFiles, applied));
     }
 
-    public void OnApplied(LogIndex index, StoreBatch.Reader rows, LogIndex knownEnd)
+    public void OnApplied(LogIndex index, StoreBatch.Reader rows)
     {
         _applied = index;
         var bytes = 0;
@@ -36,13 +49,32 @@ internal sealed class GapJudge(int queueBytes)
         if (bytes == 0)
             return;
         _waiting.Enqueue((index, bytes + EntryBytes));
-        _waitingBytes += bytes + EntryBytes;
-        while (_waiting.TryPeek(out var oldest) && oldest.Index <= knownEnd)
-            _waitingBytes -= _waiting.Dequeue().Bytes;
-        if (_waitingBytes > queueBytes)
-            _lackedUpTo = index;
+        (_waitingBytes, _bytesInMemory) = (_waitingBytes + bytes + EntryBytes, _bytesInMemory + bytes + EntryBytes);
+        // Beside them, the files have up to a ring of archived changes.
+        if (_bytesInMemory > options.QueueBytes || _waitingBytes + options.QueueBytes > options.QueueFileBytesMax || IsDiskFull)
+            _lackedUpTo = LogIndex.Max(_lackedUpTo, index);
     }
 
-    /// <summary>True if the process may lack an entry after the archive's end.</summary>
+    public void OnQueueStep(bool hasFailed)
+    {
+        while (_waiting.TryPeek(out var oldest) && oldest.Index <= KnownEnd)
+            _waitingBytes -= _waiting.Dequeue().Bytes;
+        if (hasFailed || IsDiskFull)
+            _lackedUpTo = LogIndex.Max(_lackedUpTo, _applied);
+        if (!hasFailed)
+            (_inFiles, _bytesInMemory) = (_applied, 0);
+    }
+
+    /// <summary>True if the member may lack an entry after the archive's end.</summary>
     public bool Excuses(LogIndex end) => _lackedUpTo > end;
+
+    /// <summary>The queue asks for the free space once a second, and not at all while its process is paused.</summary>
+    private bool IsDiskFull
+    {
+        get
+        {
+            _lastFull = disk.CapacityBytes == long.MaxValue ? _lastFull : world.Now;
+            return world.Now - _lastFull < TimeSpan.FromSeconds(2);
+        }
+    }
 }

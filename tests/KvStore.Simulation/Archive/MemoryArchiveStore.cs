@@ -2,13 +2,19 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>An archive's store that never fails. One thread.</summary>
+/// <summary>An archive's store that fails only when it is full, or keeps its objects. One thread.</summary>
 public sealed class MemoryArchiveStore : IArchiveStore
 {
     public SortedDictionary<string, byte[]> Objects { get; init; } = new(StringComparer.Ordinal);
 
     /// <summary>False: it ignores the condition of an upload, as some real stores do.</summary>
     public bool IsConditional { get; set; } = true;
+
+    public long CapacityBytes { get; set; } = long.MaxValue;
+
+    public bool RefusesDeletions { get; set; }
+
+    public long UsedBytes => Objects.Values.Sum(static content => (long)content.Length);
 
     /// <summary>Counts the calls that change something.</summary>
     public int Writes { get; private set; }
@@ -24,6 +30,8 @@ public sealed class MemoryArchiveStore : IArchiveStore
         Writes++;
         if (IsConditional && Objects.ContainsKey(name))
             return false;
+        if (CapacityBytes != long.MaxValue && UsedBytes + content.Length > CapacityBytes)
+            throw new StorageException(StorageFailure.NoSpace, "the store is full");
         Objects[name] = content.ToArray();
         return true;
     }
@@ -46,6 +54,8 @@ public sealed class MemoryArchiveStore : IArchiveStore
     public void Delete(string name)
     {
         Writes++;
+        if (RefusesDeletions)
+            throw new StorageException(StorageFailure.PermissionDenied, "the object is locked");
         Objects.Remove(name);
     }
 }

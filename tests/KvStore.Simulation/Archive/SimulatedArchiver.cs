@@ -16,17 +16,23 @@ public sealed class SimulatedArchiver : IChangeObserver
     private readonly ChangeFeed _feed;
     private readonly GapJudge _gaps;
     private IOrderedStore? _store;
+    private bool _isWoken;
 
-    public SimulatedArchiver(SimulatedProcess process, ArchiveOptions options, ulong history)
+    public SimulatedArchiver(SimulatedProcess process, ArchiveOptions options, QueueDirectory queue, GapJudge gaps, ulong history)
     {
-        _process = process;
-        _feed = new ChangeFeed(options, () => Epoch + new TimeSpan(process.World.Now.Ticks) + ClockError) { ClusterHistory = history };
-        _gaps = new GapJudge(options.QueueBytes);
+        (_process, _gaps) = (process, gaps);
+        _feed = new ChangeFeed(options, queue, () => Epoch + new TimeSpan(process.World.Now.Ticks) + ClockError) { ClusterHistory = history, WakeQueue = Wake };
+        gaps.OnStart();
     }
+
+    /// <summary>False: its commands have no time, as those of an earlier release.</summary>
+    public bool DatesCommands { get; set; } = true;
+
+    public long NowMicros => DatesCommands ? _feed.NowMicros : 0;
 
     public TimeSpan ClockError { get; set; }
 
-    /// <summary>Until then, both threads hang in a call of the store.</summary>
+    /// <summary>Until then, the writer and the upkeep hang in a call of the store.</summary>
     public Instant HangsUntil { get; set; }
 
     public Archiver? Archiver { get; private set; }
@@ -43,6 +49,7 @@ public sealed class SimulatedArchiver : IChangeObserver
         var world = _process.World;
         var random = world.Chance.Fork();
         Archiver = new Archiver(new ArchivePlatform { Store = store, Node = node, Keys = keys, Random = random.NextUInt64, OnEvent = OnEvent }, _feed);
+        RepeatQueue(TimeSpan.Zero);
         Repeat(Archiver.StepWriting, TimeSpan.Zero);
         Repeat(Archiver.StepUpkeep, TimeSpan.Zero);
     }
@@ -62,7 +69,7 @@ public sealed class SimulatedArchiver : IChangeObserver
 
     public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
     {
-        _gaps.OnApplied(entry.Index, rows, KnownEnd);
+        _gaps.OnApplied(entry.Index, rows);
         _feed.OnApplied(entry, rows, revision);
     }
 
@@ -77,6 +84,27 @@ public sealed class SimulatedArchiver : IChangeObserver
         Events.Add((kind, detail));
         _process.World.Sometimes(kind == ArchiveEvent.BeganWriting ? $"archive: writes because {detail}" : $"archive: {kind}");
         _process.World.Note($"member {_process.Member} archive {kind} {detail}");
+    }
+
+    private void RepeatQueue(TimeSpan pause) => _process.After(pause, () => RepeatQueue(StepQueue()));
+
+    private void Wake()
+    {
+        if (_isWoken)
+            return;
+        _isWoken = true;
+        _process.After(_process.World.Between(TimeSpan.Zero, TimeSpan.FromMilliseconds(1)), () => StepQueue());
+    }
+
+    private TimeSpan StepQueue()
+    {
+        (_isWoken, _gaps.KnownEnd) = (false, KnownEnd);
+        var pause = Archiver!.StepQueue();
+        var hasFailed = Archiver.Health.Problem?.StartsWith("cannot keep changes", StringComparison.Ordinal) == true;
+        if (hasFailed)
+            _process.World.Sometimes("archive: the queue's disk failed");
+        _gaps.OnQueueStep(hasFailed);
+        return pause;
     }
 
     private void Repeat(Func<TimeSpan> step, TimeSpan pause) => _process.After(

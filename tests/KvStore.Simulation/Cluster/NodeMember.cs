@@ -122,7 +122,7 @@ internal sealed class NodeMember : IReplies<Reply>
         Lanes = new SimulatedLanes(process),
         Replies = this,
         Trace = new NodeTrace(this, _run),
-        Changes = _run.Archive?.Observe(process),
+        Changes = _run.Archive?.Observe(process, Disk),
         Now = () => process.Now,
         Seed = _run.World.Chance.NextUInt64(),
     };

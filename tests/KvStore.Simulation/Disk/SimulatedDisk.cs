@@ -30,6 +30,8 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Successful syncs of files, since the disk was made.</summary>
     public long Syncs { get; private set; }
 
+    public long PowerLosses { get; private set; }
+
     public long UsedBytes => Sum(_root);
 
     public DiskSpace SpaceOf(string directory) => new(CapacityBytes, Math.Max(CapacityBytes - UsedBytes, 0));
@@ -80,6 +82,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>Ends the process and loses un-synced changes by rule.</summary>
     public void LosePower(PowerLoss loss)
     {
+        PowerLosses++;
         Kill();
         LosePowerIn(_root, loss);
     }

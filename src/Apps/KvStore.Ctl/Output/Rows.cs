@@ -79,7 +79,8 @@ internal static class Rows
     public static string Of(ArchiveStatus archive) =>
         $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
         + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")
-        + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'));
+        + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'))
+        + (archive.Problem.Length == 0 || archive.QueueBytes == 0 ? "" : $"; room on disk for {GoNumbers.Duration(TimeSpan.FromSeconds(archive.QueueSecondsLeft))} more");
 
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 

@@ -12,6 +12,7 @@ internal sealed class ArchiveLog(ILogger logger)
 
     private long _lastFailure;
     private volatile bool _isFailureLogged;
+    private bool _isRefusalLogged;
 
     public void OnEvent(ArchiveEvent kind, string detail)
     {
@@ -43,6 +44,9 @@ internal sealed class ArchiveLog(ILogger logger)
                 break;
             case ArchiveEvent.Expired:
                 logger.Info("removed an old base from the archive", ("at", detail));
+                break;
+            case ArchiveEvent.DeletionRefused when !Interlocked.Exchange(ref _isRefusalLogged, true):
+                logger.Warn("the archive's store refuses to delete old objects, so it grows; trying again in each round", ("error", detail));
                 break;
             case ArchiveEvent.FoundDamage:
                 logger.Warn("cannot read an object of the archive; run `kvctl archive verify`", ("error", detail));

@@ -14,6 +14,19 @@ namespace KvStore.Server;
 /// <param name="Retention">Zero: for ever.</param>
 internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveKeys Keys, TimeSpan Retention)
 {
+    private const long QueueBytesMin = 16 << 20;
+
+    /// <summary>More would make the alert for a lag of 30 s fire.</summary>
+    private static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The least time between two uploads of changes that fill no object.</summary>
+    public required TimeSpan Interval { get; init; }
+
+    /// <summary>The most disk space for changes that wait.</summary>
+    public required long QueueBytes { get; init; }
+
     public ulong UrlHash => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(Url.Text)));
 
     /// <summary>Null: the member has no archive.</summary>
@@ -23,15 +36,33 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         if (url.Length == 0)
         {
             // An operator who sets one of these believes that there is an archive.
-            var flag = keyFile.Length > 0 ? ArchiveKeyFileFlag : time != ArchiveRetentionFlag.Default ? ArchiveRetentionFlag : null;
+            ServerFlag[] others = [ArchiveKeyFileFlag, ArchiveRetentionFlag, ArchiveIntervalFlag, ArchiveQueueBytesFlag];
+            var flag = Array.Find(others, other => settings.HasValue(other) && !settings.TextOf(other).Equals(other.Default, StringComparison.OrdinalIgnoreCase));
             return flag is null ? null : throw new ConfigurationException($"--{flag.Name} has no effect without --archive-url; set both or neither") { Setting = flag.Name };
         }
 
         if (!GoDuration.TryParse(time, out var retention) || retention < TimeSpan.Zero)
             throw settings.Invalid(ArchiveRetentionFlag, "expected a positive time such as 720h, or 0 to keep everything");
-        return keyFile.Length == 0
-            ? new ArchiveSettings(ReadUrl(url), KeyFile: null, ArchiveKeys.None, retention)
-            : new ArchiveSettings(ReadUrl(url), keyFile, ReadKeys(settings, keyFile), retention);
+        var (interval, queueBytes) = (settings.Get(ArchiveIntervalFlag), settings.Get(ArchiveQueueBytesFlag));
+        if (interval < IntervalMin || interval > IntervalMax)
+            throw settings.Invalid(ArchiveIntervalFlag, "expected a time from 100ms to 20s");
+        if (queueBytes < QueueBytesMin)
+            throw settings.Invalid(ArchiveQueueBytesFlag, "expected a size of at least 16MiB");
+        return new ArchiveSettings(ReadUrl(url), keyFile.Length == 0 ? null : keyFile, keyFile.Length == 0 ? ArchiveKeys.None : ReadKeys(settings, keyFile), retention)
+        {
+            Interval = interval,
+            QueueBytes = queueBytes,
+        };
+    }
+
+    public ArchiveOptions Options(MemoryBudget memory)
+    {
+        var options = new ArchiveOptions
+        {
+            QueueBytes = memory.ArchiveQueueBytes(), QueueFileBytesMax = QueueBytes, Retention = Retention, SegmentInterval = Interval, UrlHash = UrlHash,
+        };
+        // A follower stands in if the archive has not advanced between two of its checks.
+        return options with { CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval };
     }
 
     private static ArchiveUrl ReadUrl(string text)

@@ -1,16 +1,16 @@
 using System.Diagnostics;
 using KvStore.Api;
 using KvStore.Archive;
+using KvStore.Archive.Stores;
 using KvStore.Node;
-using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Protocol.Archives;
 using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>The archive of a member, with its two threads. Create it before the node, and dispose it between the lanes and the node.</summary>
-internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, ILogger logger) : IDisposable
+/// <summary>The archive of a member, with its three threads. Create it before the node, and dispose it between the lanes and the node.</summary>
+internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger) : IDisposable
 {
     /// <summary>How long a stopping member tries to archive its last changes. The whole stop may take 9 s.</summary>
     private static readonly TimeSpan StopTime = TimeSpan.FromSeconds(2);
@@ -19,13 +19,22 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     private static readonly TimeSpan DefectPause = TimeSpan.FromSeconds(10);
 
     private readonly ManualResetEventSlim _stopping = new(initialState: false, spinCount: 0);
-    private readonly IArchiveStore _store = settings.Url.Open();
+    private readonly ManualResetEventSlim _queueWork = new(initialState: false, spinCount: 0);
+    private readonly ParallelStore _store = new(settings.Url.Open());
     private Archiver? _archiver;
     private Thread[] _threads = [];
 
-    public ChangeFeed Feed { get; } = new(
-        new ArchiveOptions { QueueBytes = memory.ArchiveQueueBytes(), Retention = settings.Retention, UrlHash = settings.UrlHash },
-        static () => DateTime.UtcNow);
+    public ChangeFeed Feed { get; } = new(settings.Options(memory), queue, static () => DateTime.UtcNow);
+
+    /// <summary>Null if the member has no archive.</summary>
+    public static MemberArchive? Of(ServerOptions options, ILogger logger)
+    {
+        var queue = QueueDirectory.Of(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), NodeSetup.AsGiven(options));
+        return options.Archive is { } archive ? new MemberArchive(archive, options.Memory, queue, logger) : null;
+    }
+
+    /// <summary>Call this for a member without an archive, when it has its locks. No later change would follow those that it has kept.</summary>
+    public static void RemoveQueue(ServerOptions options) => new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
 
     /// <summary>Without an archive, the metrics have no samples: a lag of 0 would say that all is well.</summary>
     public static void WriteMetrics(PrometheusText text, MemberArchive? archive)
@@ -35,6 +44,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         Write("kvstore_archive_is_writer", health is null ? null : health.IsWriter ? 1 : 0);
         Write("kvstore_archive_failures_total", health?.Failures);
         Write("kvstore_archive_gaps_total", health?.Gaps);
+        Write("kvstore_archive_queue_bytes", health?.WaitingBytes);
+        Write("kvstore_archive_queue_seconds_left", health?.TimeLeft.TotalSeconds);
 
         void Write(string name, double? value) => _ = value is { } sample ? text.Only(name, sample) : text.Family(name);
     }
@@ -54,12 +65,27 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             },
             Feed);
         logger.Info("archiving all changes", ("url", settings.Url.Text), ("encrypted", settings.KeyFile is not null),
-            ("retention", GoDuration.Format(settings.Retention)), ("queue-bytes", memory.ArchiveQueueBytes()));
+            ("retention", GoDuration.Format(settings.Retention)), ("queue-bytes", memory.ArchiveQueueBytes()), ("queue-disk-bytes", settings.QueueBytes));
+        Feed.WakeQueue = _queueWork.Set;
+        var queuing = Run("archive-queue", _queueWork, StepQueue, static _ => { }, archiver.FinishQueue);
         _threads =
         [
-            Run("archive", archiver.StepWriting, archiver.OnWritingFailed, archiver.FinishWriting),
-            Run("archive-upkeep", archiver.StepUpkeep, archiver.OnUpkeepFailed, static () => { }),
+            queuing,
+            Run("archive", _stopping, archiver.StepWriting, archiver.OnWritingFailed, FinishWriting),
+            Run("archive-upkeep", _stopping, archiver.StepUpkeep, archiver.OnUpkeepFailed, static () => { }),
         ];
+
+        TimeSpan StepQueue()
+        {
+            _queueWork.Reset();
+            return archiver.StepQueue();
+        }
+
+        void FinishWriting()
+        {
+            queuing.Join(StopTime / 2);
+            archiver.FinishWriting();
+        }
     }
 
     public ArchiveStatus Status()
@@ -73,6 +99,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             Revision = health.End?.Revision.Value ?? 0,
             Problem = health.Problem ?? "",
             Gaps = health.Gaps,
+            QueueBytes = health.WaitingBytes,
+            QueueSecondsLeft = (long)health.TimeLeft.TotalSeconds,
         };
     }
 
@@ -80,6 +108,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     {
         var started = Stopwatch.GetTimestamp();
         _stopping.Set();
+        _queueWork.Set();
         var haveEnded = Array.TrueForAll(_threads, thread => thread.Join(TimeSpan.FromTicks(Math.Max((StopTime - Stopwatch.GetElapsedTime(started)).Ticks, 0))));
         if (_archiver?.HasUnarchivedChanges == true && Feed.History != 0)
             logger.Warn("stopped before the archive was known to have this member's last changes");
@@ -87,16 +116,21 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         if (!haveEnded)
             return;
         _archiver?.Dispose();
-        (_store as IDisposable)?.Dispose();
+        _store.Dispose();
         _stopping.Dispose();
+        _queueWork.Dispose();
     }
 
-    private Thread Run(string name, Func<TimeSpan> step, Action<string> onFailed, Action finish)
+    private Thread Run(string name, ManualResetEventSlim endsPause, Func<TimeSpan> step, Action<string> onFailed, Action finish)
     {
         var thread = new Thread(() =>
         {
-            while (!_stopping.Wait(Guard(step, onFailed)))
-                continue;
+            for (var pause = TimeSpan.Zero; !_stopping.IsSet; pause = Guard(step, onFailed))
+            {
+                if ((pause == DefectPause ? _stopping : endsPause).Wait(pause) && _stopping.IsSet)
+                    break;
+            }
+
             Guard(() => { finish(); return TimeSpan.Zero; }, onFailed);
         })
         {

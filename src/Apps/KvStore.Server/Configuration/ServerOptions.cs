@@ -262,6 +262,8 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<string> ArchiveUrlFlag = Archiving.Text("archive-url", "", "Archive every change to file:///PATH or s3://BUCKET/PREFIX, for `kvctl archive`. Give all members the same URL. Empty: off.");
     public static readonly ServerFlag<string> ArchiveKeyFileFlag = Archiving.Text("archive-key-file", "", "Encrypt the archive with the first key in this file. Each line has a key from `openssl rand -hex 32`. Empty: no encryption.");
+    public static readonly ServerFlag<TimeSpan> ArchiveIntervalFlag = Archiving.Duration("archive-interval", "450ms", "Time between two uploads of changes, from 100ms to 20s. A longer one saves requests, and a disaster loses more.");
+    public static readonly ServerFlag<long> ArchiveQueueBytesFlag = Archiving.Int("archive-queue-bytes", "3221225472", "Maximum disk space for changes that wait for the archive. They take at most half of what the member can spare.");
     // Text, because a flag of a duration is cut to what a timer can wait for, which is less than two months.
     public static readonly ServerFlag<string> ArchiveRetentionFlag = Archiving.Text("archive-retention", "168h", "How far back the archive can restore, such as 720h; older objects are removed. 0: keep everything.");
     /// <summary>Null: the member has no archive.</summary>

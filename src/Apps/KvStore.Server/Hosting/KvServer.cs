@@ -184,7 +184,7 @@ internal sealed class KvServer : IAsyncDisposable
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
         _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _options.Memory, _logger) : null;
-        _metrics.Archive = _archive = _options.Archive is { } archive ? new MemberArchive(archive, _options.Memory, _logger) : null;
+        _metrics.Archive = _archive = MemberArchive.Of(_options, _logger);
         var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
@@ -200,6 +200,8 @@ internal sealed class KvServer : IAsyncDisposable
 
         _gate = NodeSetup.OpenGate(_options, _node, _takeover, _logger);
         _archive?.Start(_node, _options.DataDirectory);
+        if (_archive is null)
+            MemberArchive.RemoveQueue(_options);
         var peerOptions = _options.Memory.Limit(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self));
         _network = new PeerNetwork(peerOptions with { Gate = _gate }, PeerObservers());
         _metrics.Network = _network;

@@ -22,12 +22,16 @@ public sealed class ArchivedChange
     private const int PairField = 5;
     private const int RecordField = 6;
     private const int CompactedField = 7;
+    private const int DatedLateField = 16;
 
     private readonly List<ArchivedVersion> _versions = [];
     private readonly List<ArchivedRecord> _records = [];
 
     /// <summary>The state after the change.</summary>
     public ArchivePosition At { get; private set; }
+
+    /// <summary>True if only the end of its time is known: it may have happened at any moment since the change before it.</summary>
+    public bool IsDatedLate { get; private set; }
 
     /// <summary>Empty without authentication, and for what the cluster did by itself, such as the end of a lease.</summary>
     public string User { get; private set; } = "";
@@ -39,19 +43,19 @@ public sealed class ArchivedChange
     /// <summary>Zero unless the change is a compaction.</summary>
     public Revision Compacted { get; private set; }
 
-    /// <summary>Appends the fields for an entry's rows, and nothing if it changed nothing. False if they would exceed the limit.</summary>
-    internal static bool TryWriteResults(ByteWriter results, StoreBatch.Reader rows, int bytesMax)
+    /// <summary>Appends the fields for an entry's rows, and nothing if it changed nothing. False if it has stopped because they exceed the limit.</summary>
+    internal static bool WriteResults(ByteWriter results, ref StoreBatch.Reader rows, int bytesMax)
     {
         while (rows.MoveNext())
         {
-            if ((long)results.WrittenCount + rows.Value.Length > bytesMax)
-                return false;
             if (StoredRevisions.IsPair(rows.Key))
                 results.WriteMessageField(PairField, rows.Value);
             else if (ArchivedRecord.TableOf(rows.Key) is { } table)
                 ArchivedRecord.Write(results, RecordField, table, rows.Key, rows.Value, isDeleted: rows.Operation == StoreBatch.Operation.Delete);
             else if (StoredRevisions.CompactionOf(rows.Key, rows.Value) is { } compacted)
                 results.WriteInt64Field(CompactedField, compacted.Value);
+            if (results.WrittenCount > bytesMax)
+                return false;
         }
 
         return true;
@@ -68,10 +72,11 @@ public sealed class ArchivedChange
     }
 
     /// <summary>Begins a change in the body of a segment. Returns the place for its results.</summary>
-    internal static Span<byte> Begin(ByteWriter body, ArchivePosition at, int resultBytes)
+    internal static Span<byte> Begin(ByteWriter body, ArchivePosition at, bool isDatedLate, int resultBytes)
     {
         ReadOnlySpan<ulong> numbers = [at.Index.Value, (ulong)ArchiveTimes.ToMicros(at.Time), (ulong)at.Revision.Value];
-        var length = resultBytes;
+        // The tag of a field from 16 on has two bytes.
+        var length = resultBytes + (isDatedLate ? 3 : 0);
         foreach (var number in numbers)
             length += 1 + Wire.VarintSize(number);
         body.WriteTag(ChangeField, Wire.WireType.LengthDelimited);
@@ -82,6 +87,7 @@ public sealed class ArchivedChange
             body.WriteVarint(numbers[i]);
         }
 
+        body.WriteBoolField(DatedLateField, isDatedLate);
         return body.Take(resultBytes);
     }
 
@@ -106,7 +112,7 @@ public sealed class ArchivedChange
     private static ArchivedChange Read(BodyReader fields)
     {
         var change = new ArchivedChange();
-        while (fields.MoveNext())
+        while (fields.MoveNext(DatedLateField))
         {
             switch (fields.Field)
             {
@@ -117,6 +123,7 @@ public sealed class ArchivedChange
                 case PairField: change._versions.Add(new ArchivedVersion(default, fields.Bytes)); break;
                 case RecordField: change._records.Add(ArchivedRecord.Read(fields.Nested)); break;
                 case CompactedField: change.Compacted = new Revision(fields.Number); break;
+                case DatedLateField: change.IsDatedLate = fields.Number != 0; break;
                 default: throw fields.Unknown();
             }
         }

@@ -18,7 +18,10 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
 
     public readonly BodyReader Nested => new(source, Bytes);
 
-    public bool MoveNext()
+    public bool MoveNext() => MoveNext(lastKnown: FirstNoteField - 1);
+
+    /// <summary>Skips the fields after <paramref name="lastKnown"/>.</summary>
+    public bool MoveNext(int lastKnown)
     {
         while (!_rest.IsEmpty)
         {
@@ -28,7 +31,7 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
             var end = _rest.Length - rest.Length;
             (Field, Number, Bytes) = (field, (long)number, _rest[(end - bytes.Length)..end]);
             _rest = _rest[end..];
-            if (field < FirstNoteField)
+            if (field <= lastKnown)
                 return true;
         }
 

@@ -20,8 +20,9 @@ namespace KvStore.Archive;
 /// index differs, and the record does not count.
 /// </remarks>
 /// <param name="options">The size of the queue.</param>
+/// <param name="directory">The place of its files.</param>
 /// <param name="wallClock">The date and time in UTC. Any thread.</param>
-public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock) : IChangeObserver
+public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock) : IChangeObserver
 {
     private const int StoredBytes = 3 * sizeof(ulong);
 
@@ -39,7 +40,10 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
     private bool _isBranchAsked;
     private volatile HistoryNote? _place;
     private HistoryNote? _storedPlace;
-    private volatile FeedHead _head = new(0, default, LogIndex.Zero, new(default, []));
+    private volatile FeedHead _head = FeedHead.None;
+    private volatile bool _hasQueueThread;
+    private volatile bool _isBehind;
+    private long _storeFileBytes;
     private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
 
     /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
@@ -52,9 +56,14 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
     /// <summary>The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.</summary>
     public ulong History => ClusterHistory is var cluster && _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
 
+    /// <summary>Asks for a step of the queue before its time. It must not block.</summary>
+    public Action WakeQueue { get; set; } = static () => { };
+
+    public long NowMicros => ArchiveTimes.ToMicros(wallClock());
+
     internal ArchiveOptions Options => options;
 
-    internal ChangeRing Ring { get; } = new(options.QueueBytes);
+    internal ChangeQueue Queue { get; } = new(options, directory, wallClock);
 
     internal FeedHead Head => _head;
 
@@ -83,14 +92,18 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
         (_storedBranch, _storedPlace) = (HistoryNote.Load(store, BranchKey), HistoryNote.Load(store, PlaceKey));
         _branch = _storedBranch ?? _branch;
         _place ??= _storedPlace;
-        _head = new FeedHead(Ring.End, _last, applied, _terms);
+        _head = new FeedHead(_last, applied, _terms);
+        if (_hasQueueThread)
+            return;
+        _storeFileBytes = store.Sizes.TotalBytes;
+        AskForStep();
     }
 
     public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
     {
         _results.Clear(options.ObjectBytes);
-        var fits = ArchivedChange.TryWriteResults(_results, rows, Ring.ResultBytesMax);
-        if (fits && _results.WrittenCount == 0)
+        var isWhole = ArchivedChange.WriteResults(_results, ref rows, options.QueueBytes / 2);
+        if (_results.WrittenCount == 0)
         {
             FollowBranch(entry);
             return;
@@ -105,9 +118,17 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
         if (entry.Term != _terms.Current)
             (_terms, termMark) = (_terms.Begin(entry.Term, _last), entryMark);
         var point = new ChangePoint(entry.Index, ((ulong)termMark << 32) | entryMark, revision);
-        if (fits)
-            Ring.Offer(new QueuedChange(_last, point, ArchiveTimes.ToMicros(wallClock()), _results.WrittenCount), _results.WrittenSpan);
+        var change = command.Micros > 0
+            ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
+            : new QueuedChange(_last, point, NowMicros, _results.WrittenCount, ChangeTraits.IsDatedLate);
+        if (isWhole)
+            Queue.Ring.TryAdd(change, _results.WrittenSpan);
+        else if (Queue.Ring.HasRoomFor(QueuedChange.HeadBytes) && LargeChange.TryWrite(directory, change, _results, rows, Queue.RoomBytes) is { } large)
+            Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
         _last = point;
+        // While the archive is behind, a kill must not find a change in the flushed store that is not in the files.
+        if (_isBehind || Queue.Ring.UsedBytes > options.QueueBytes / 8)
+            AskForStep();
     }
 
     public void BeforeCommit(StoreBatch batch, LogIndex applied)
@@ -129,7 +150,14 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
             (_storedBranch = branch).Put(batch, BranchKey);
         if (_place is { } place && place != _storedPlace)
             (_storedPlace = place).Put(batch, PlaceKey);
-        _head = new FeedHead(Ring.End, _last, applied, _terms);
+        _head = new FeedHead(_last, applied, _terms);
+    }
+
+    /// <summary>The queue's thread only.</summary>
+    internal void StepQueue(QueueNeeds needs)
+    {
+        (_hasQueueThread, _isBehind) = (true, needs.IsBehind);
+        Queue.Step(_head, needs);
     }
 
     /// <summary>A branch names no parent: nobody knows since when the old history has been the copy's.</summary>
@@ -144,6 +172,15 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
 
     /// <summary>True if a member has asked for the cluster's branch since the last call. Any thread.</summary>
     internal bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);
+
+    /// <summary>A start applies entries faster than any client writes, and nobody waits for them yet. So it does the queue's work itself.</summary>
+    private void AskForStep()
+    {
+        if (_hasQueueThread)
+            WakeQueue();
+        else
+            Queue.Step(_head, new QueueNeeds { StoreFileBytes = () => _storeFileBytes });
+    }
 
     private void FollowBranch(in LogEntry entry)
     {
@@ -169,5 +206,8 @@ public sealed class ChangeFeed(ArchiveOptions options, Func<DateTime> wallClock)
     }
 }
 
-/// <summary>The feed after a batch: the end of its ring, its last change, its last entry, and its earlier terms.</summary>
-internal sealed record FeedHead(long Offset, ChangePoint Last, LogIndex Applied, TermEnds Terms);
+/// <summary>The feed after a batch: its last change, its last entry, and its earlier terms.</summary>
+internal sealed record FeedHead(ChangePoint Last, LogIndex Applied, TermEnds Terms)
+{
+    public static readonly FeedHead None = new(default, LogIndex.Zero, new TermEnds(default, []));
+}

@@ -1,100 +1,74 @@
-using System.Runtime.InteropServices;
 using System.Threading;
+using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
 /// <summary>
-/// The newest changes, in one array that is allocated once. One thread adds and never waits; another reads. Offsets count all bytes that
-/// were ever added.
+/// Changes on their way from the Apply lane to the queue's files, in one array that is allocated once. One thread adds and never waits;
+/// another takes. Offsets count all bytes that were ever added. The bytes from <see cref="Start"/> to <see cref="End"/> belong to the taker.
 /// </summary>
-/// <remarks>
-/// The adder moves the start before it overwrites a change. So the reader copies first, and then checks that the start has not passed it.
-/// </remarks>
 internal sealed class ChangeRing(int capacity)
 {
-    private const int HeadBytes = 64;
-
     private readonly byte[] _bytes = GC.AllocateUninitializedArray<byte>(capacity);
     private long _start;
-    private long _keptFrom = long.MaxValue;
-
-    public int ResultBytesMax => _bytes.Length - HeadBytes;
-
-    /// <summary>The adder's thread only.</summary>
-    public long End { get; private set; }
+    private long _end;
 
     public long Start => Volatile.Read(ref _start);
 
-    public static long After(long offset, in QueuedChange change) => offset + HeadBytes + change.ResultBytes;
+    public long End => Volatile.Read(ref _end);
 
-    /// <summary>From now on, new changes are dropped instead of those from this offset on. Null: the oldest always make room.</summary>
-    public void Keep(long? from) => Volatile.Write(ref _keptFrom, from ?? long.MaxValue);
+    public long UsedBytes => End - Start;
 
-    /// <summary>Adds the change if there is room. The reader notices a dropped one by <see cref="QueuedChange.Previous"/>.</summary>
-    public void Offer(in QueuedChange change, ReadOnlySpan<byte> results)
+    public bool HasRoomFor(long bytes) => UsedBytes + bytes <= _bytes.Length;
+
+    /// <summary>False if there is no room. Whoever reads the next change notices that by <see cref="QueuedChange.Previous"/>.</summary>
+    public bool TryAdd(in QueuedChange change, ReadOnlySpan<byte> results)
     {
-        var (start, end) = (_start, After(End, change));
-        while (end - start > _bytes.Length)
-        {
-            if (start == End || start >= Volatile.Read(ref _keptFrom))
-                return;
-            start = After(start, HeadAt(start));
-        }
-
-        if (start != _start)
-            Interlocked.Exchange(ref _start, start);
-        Put(End, MemoryMarshal.AsBytes(new ReadOnlySpan<QueuedChange>(in change)));
-        Put(End + HeadBytes, results);
-        End = end;
+        if (!HasRoomFor(QueuedChange.HeadBytes + results.Length))
+            return false;
+        PutHead(_end, change);
+        Put(_end + QueuedChange.HeadBytes, results);
+        Volatile.Write(ref _end, _end + QueuedChange.HeadBytes + results.Length);
+        return true;
     }
 
-    /// <summary>False if the change at this offset was overwritten.</summary>
-    public bool TryRead(long offset, out QueuedChange change)
+    public QueuedChange HeadAt(long offset)
     {
-        change = HeadAt(offset);
-        return IsIntact(offset);
+        Span<byte> head = stackalloc byte[QueuedChange.HeadBytes];
+        var (first, second) = Between(offset, offset + head.Length);
+        first.Span.CopyTo(head);
+        second.Span.CopyTo(head[first.Length..]);
+        return QueuedChange.Read(head);
     }
 
-    /// <summary>False if the change at this offset was overwritten.</summary>
-    public bool TryCopyResults(long offset, Span<byte> results)
+    /// <summary>Gives the change at this offset its checksums, so that its bytes can go to a file as they are.</summary>
+    public void AddSums(long offset, in QueuedChange change)
     {
-        Get(offset + HeadBytes, results);
-        return IsIntact(offset);
+        var (first, second) = Between(offset + QueuedChange.HeadBytes, offset + change.Bytes);
+        PutHead(offset, change.WithSums(Crc32C.Append(Crc32C.Of(first.Span), second.Span)));
     }
 
-    private bool IsIntact(long offset)
+    /// <summary>The second part is empty unless the bytes go round the end of the array.</summary>
+    public (Memory<byte> First, Memory<byte> Second) Between(long from, long to)
     {
-        Volatile.ReadBarrier();
-        return Start <= offset;
+        var rest = _bytes.AsMemory((int)(from % _bytes.Length));
+        var first = (int)Math.Min(rest.Length, to - from);
+        return (rest[..first], _bytes.AsMemory(0, (int)(to - from) - first));
     }
 
-    private QueuedChange HeadAt(long offset)
+    public void Release(long upTo) => Volatile.Write(ref _start, upTo);
+
+    private void PutHead(long offset, in QueuedChange change)
     {
-        var change = default(QueuedChange);
-        Get(offset, MemoryMarshal.AsBytes(new Span<QueuedChange>(ref change)));
-        return change;
+        Span<byte> head = stackalloc byte[QueuedChange.HeadBytes];
+        change.Write(head);
+        Put(offset, head);
     }
 
     private void Put(long offset, ReadOnlySpan<byte> bytes)
     {
-        var rest = _bytes.AsSpan((int)(offset % _bytes.Length));
-        var first = Math.Min(rest.Length, bytes.Length);
-        bytes[..first].CopyTo(rest);
-        bytes[first..].CopyTo(_bytes);
-    }
-
-    private void Get(long offset, Span<byte> bytes)
-    {
-        var rest = _bytes.AsSpan((int)(offset % _bytes.Length));
-        var first = Math.Min(rest.Length, bytes.Length);
-        rest[..first].CopyTo(bytes);
-        _bytes.AsSpan(0, bytes.Length - first).CopyTo(bytes[first..]);
+        var (first, second) = Between(offset, offset + bytes.Length);
+        bytes[..first.Length].CopyTo(first.Span);
+        bytes[first.Length..].CopyTo(second.Span);
     }
 }
-
-/// <summary>What stands before the results of a change in the ring: eight numbers of eight bytes.</summary>
-/// <param name="Previous">The change before it, whether that is in the ring or not.</param>
-/// <param name="Point">The change itself.</param>
-/// <param name="Micros">When this member applied it.</param>
-/// <param name="ResultBytes">The length of its results.</param>
-internal readonly record struct QueuedChange(ChangePoint Previous, ChangePoint Point, long Micros, long ResultBytes);

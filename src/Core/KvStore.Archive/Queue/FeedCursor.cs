@@ -3,24 +3,34 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>Compares the member's queue with the end of the archive, and takes the next segment from it. The writer's thread only.</summary>
-internal sealed class FeedCursor(ChangeFeed feed)
+internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
 {
-    private long _offset;
+    private readonly QueueReader _reader = new(queue.Directory);
+    private QueueView _view = queue.View;
+
+    /// <summary>The place of the first change that is not archived, as of the last <see cref="Compare"/>.</summary>
+    private Place _next;
     private LogIndex _passed;
 
-    /// <summary>The place in the ring of the first change that is not archived, as of the last <see cref="Compare"/>.</summary>
-    public long Offset => _offset;
+    /// <summary>The last change that this member has but cannot pass on.</summary>
+    private LogIndex _lost;
 
     /// <summary>The head that the last <see cref="Compare"/> saw.</summary>
-    public FeedHead Head { get; private set; } = feed.Head;
+    public FeedHead Head => _view.Head;
 
-    /// <summary>When the first change that is not archived was applied. Set if the last result was <see cref="FeedState.Continues"/>.</summary>
+    /// <summary>The time of the first change that is not archived. Set if the last result was <see cref="FeedState.Continues"/>.</summary>
     public DateTime NextTime { get; private set; }
 
-    public FeedState Compare(ChangePoint end)
+    public FeedState Compare(ChangePoint? archived)
     {
-        Head = feed.Head;
-        var next = Seek(end.Index);
+        _view = queue.View;
+        _reader.CloseBefore(_view.Files is [var oldest, ..] ? oldest.First : new LogIndex(ulong.MaxValue));
+        if (archived is not { } end)
+            return FeedState.Gap;
+        if (end.Index < _passed)
+            _next = default;
+        _passed = end.Index;
+        var next = Seek(ref _next, LogIndex.Max(end.Index, _lost));
         if (Head.Applied < end.Index)
             return FeedState.Behind;
         var previous = next?.Previous ?? Head.Last;
@@ -35,20 +45,31 @@ internal sealed class FeedCursor(ChangeFeed feed)
         return FeedState.Continues;
     }
 
+    /// <summary>True if at least so many bytes wait.</summary>
+    public bool HasWaiting(long bytes)
+    {
+        var waiting = -_next.Offset;
+        for (var place = _view.Files.Length - 1; place >= 0 && waiting < bytes && _view.Files[place].First >= _next.File.First; place--)
+            waiting += _view.Files[place].Length;
+        return waiting >= bytes;
+    }
+
     /// <summary>Appends the changes that follow a segment without a gap, and returns the header of their segment. Null if they are gone.</summary>
     public FrameHeader? Take(FrameHeader before, ByteWriter body, int bytesMax)
     {
-        var (end, time) = (before.End, before.Time);
-        for (var at = _offset; at < Head.Offset && feed.Ring.TryRead(at, out var change); at = ChangeRing.After(at, change))
+        var (end, time, at) = (before.End, before.Time, _next);
+        while (Seek(ref at, end.Index) is { } change)
         {
             var length = body.WrittenCount;
             if (change.Previous.Index > end.Index || (length > 0 && length + change.ResultBytes > bytesMax))
                 break;
-            // The clocks of members differ, and one may be set back.
+            // The clocks of leaders differ, and one may be set back.
             var position = new ArchivePosition(change.Point.Index, change.Point.Revision, ArchiveTimes.Later(time, ArchiveTimes.FromMicros(change.Micros)));
-            if (!feed.Ring.TryCopyResults(at, ArchivedChange.Begin(body, position, (int)change.ResultBytes)))
+            var results = ArchivedChange.Begin(body, position, change.Flags.HasFlag(ChangeTraits.IsDatedLate), change.ResultBytes);
+            if (!_reader.TryReadResults(at.File, at.Offset, change, results))
             {
                 body.TruncateTo(length);
+                _lost = length == 0 ? change.Point.Index : _lost;
                 break;
             }
 
@@ -58,22 +79,38 @@ internal sealed class FeedCursor(ChangeFeed feed)
         return body.WrittenCount == 0 ? null : before with { Number = before.Number + 1, After = before.End.Index, End = end, Time = time };
     }
 
-    private QueuedChange? Seek(LogIndex after)
+    /// <summary>Gives up the first change that is not archived, if it is larger than this. That leaves a gap.</summary>
+    public bool TrySkipLarger(int bytes)
     {
-        if (after < _passed)
-            _offset = 0;
-        _passed = after;
-        while ((_offset = Math.Max(_offset, feed.Ring.Start)) < Head.Offset)
+        if (_reader.HeadAt(_next.File, _next.Offset) is not { } change || change.ResultBytes <= bytes)
+            return false;
+        _lost = change.Point.Index;
+        return true;
+    }
+
+    public void Dispose() => _reader.Dispose();
+
+    /// <summary>Moves on to the first change after an entry. What cannot be read is passed over, and then shows as a gap.</summary>
+    private QueuedChange? Seek(ref Place at, LogIndex after)
+    {
+        if (after >= Head.Last.Index)
+            return null;
+        foreach (var file in _view.Files)
         {
-            if (!feed.Ring.TryRead(_offset, out var change))
+            if (file.Last <= after || file.First < at.File.First)
                 continue;
-            if (change.Point.Index > after)
-                return change;
-            _offset = ChangeRing.After(_offset, change);
+            at = new Place(file, file.First == at.File.First ? at.Offset : 0);
+            for (; _reader.HeadAt(file, at.Offset) is { } change; at = at with { Offset = at.Offset + change.Bytes })
+            {
+                if (change.Point.Index > after)
+                    return change.Point.Index <= Head.Last.Index ? change : null;
+            }
         }
 
         return null;
     }
+
+    private readonly record struct Place(QueueFile File, long Offset);
 }
 
 internal enum FeedState

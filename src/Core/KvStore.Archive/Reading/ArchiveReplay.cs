@@ -121,7 +121,12 @@ public sealed class ArchiveReplay
                 if (change.At.Index <= _base.At.Index)
                     continue;
                 if (_moment.CompareTo(change.At) < 0)
+                {
+                    if (change.IsDatedLate && _moment is ArchiveMoment.AtTime)
+                        throw UnknownTime(change);
                     yield break;
+                }
+
                 if (change.At.Revision != (change.Versions.Count > 0 ? Reached.Revision.Next : Reached.Revision))
                     throw ArchiveException.Damaged(segment.Source, $"revision {change.At.Revision} does not follow revision {Reached.Revision}");
                 Reached = change.At;
@@ -130,6 +135,10 @@ public sealed class ArchiveReplay
             }
         }
     }
+
+    private ArchiveException UnknownTime(ArchivedChange next) => new(
+        $"the archive does not know the state at {_moment}: the change after {Reached} happened at some time up to {ArchiveTimes.Text(next.At.Time)}, "
+        + "under a leader that had no archive or an older release; choose the moment by its revision");
 
     private static ArchiveException WithWayAround(ArchiveException fault, ListedBase damaged) =>
         new($"{fault.Message}; to start from an older base, move {damaged.Name} out of the archive");

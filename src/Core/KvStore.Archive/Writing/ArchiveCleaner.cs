@@ -22,13 +22,22 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
-    public IEnumerable<TimeSpan> Run(ArchiveReader reader)
+    /// <summary>The jobs of one run. Each may fail without harm to the others.</summary>
+    public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader)
     {
         (_uselessBefore, _useless) = (_useless, []);
-        foreach (var steps in new[] { DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader) })
+        return [DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader)];
+    }
+
+    /// <summary>Deletes objects in groups, and empties the list. Returns with the first failure.</summary>
+    public IEnumerable<TimeSpan> Delete(List<string> names)
+    {
+        while (names.Count > 0)
         {
-            foreach (var pause in steps)
-                yield return pause;
+            var count = Math.Min(names.Count, _options.CallsAtOnce);
+            platform.Store.DeleteAll(names.GetRange(0, count));
+            names.RemoveRange(0, count);
+            yield return TimeSpan.Zero;
         }
     }
 
@@ -37,15 +46,19 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
-        var (verified, isSound) = (default(ListedChanges), false);
+        var (verified, isSound, names) = (default(ListedChanges), false, new List<string>());
         foreach (var (covered, merged) in reader.Catalog.Covered.FindAll(pair => IsDue(pair.Covered.Name)))
         {
             if (merged != verified)
                 (verified, isSound) = (merged, Verify(reader, merged));
             if (isSound)
-                platform.Store.Delete(covered.Name);
-            yield return TimeSpan.Zero;
+                names.Add(covered.Name);
+            foreach (var pause in names.Count < _options.CallsAtOnce ? [TimeSpan.Zero] : Delete(names))
+                yield return pause;
         }
+
+        foreach (var pause in Delete(names))
+            yield return pause;
     }
 
     private bool Verify(ArchiveReader reader, ListedChanges merged)
@@ -98,12 +111,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
                 yield return TimeSpan.Zero;
             }
 
-            foreach (var expired in changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed))
-            {
-                platform.Store.Delete(expired.Name);
-                yield return TimeSpan.Zero;
-            }
-
+            foreach (var pause in Delete(changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed).ConvertAll(static listed => listed.Name)))
+                yield return pause;
             yield break;
         }
     }
@@ -133,11 +142,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         {
             if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name))
                 continue;
-            foreach (var part in parts)
-            {
-                platform.Store.Delete(part.Name);
-                yield return TimeSpan.Zero;
-            }
+            foreach (var pause in Delete(parts.ConvertAll(static part => part.Name)))
+                yield return pause;
         }
     }
 }

@@ -3,8 +3,14 @@ namespace KvStore.Archive;
 /// <summary>The limits and times of a member's archive, with their reasons.</summary>
 public sealed record ArchiveOptions
 {
-    /// <summary>The newest changes that each member keeps in memory. An outage of the store that needs more leaves a gap.</summary>
+    /// <summary>The memory for changes on their way to the member's disk. A disk that hangs for longer than it lasts leaves a gap.</summary>
     public required int QueueBytes { get; init; }
+
+    /// <summary>The most disk space for changes that wait. It lasts twelve minutes at the 4 MB a second of a large Kubernetes.</summary>
+    public long QueueFileBytesMax { get; init; } = 3L << 30;
+
+    /// <summary>Of the member's log, which comes first on its disk.</summary>
+    public long LogSegmentBytes { get; init; } = 64L << 20;
 
     /// <summary>How far back a restore can go. Zero: for ever.</summary>
     public required TimeSpan Retention { get; init; }
@@ -18,7 +24,7 @@ public sealed record ArchiveOptions
     /// <summary>The size at which a segment, a part or a merged object is full. About six are in memory at a time.</summary>
     public int ObjectBytes => QueueBytes / 16;
 
-    /// <summary>A segment takes a backlog up to this size. Uploads go one at a time, so it bounds the rate of changes.</summary>
+    /// <summary>A segment takes a backlog up to this size. Uploads go one at a time, so it bounds the rate of changes. It is also the size of a file of the queue.</summary>
     public int SegmentBytesMax => QueueBytes / 4;
 
     /// <summary>The least time between two segments that are not full. It leaves half of the promised second for the upload.</summary>
@@ -39,6 +45,9 @@ public sealed record ArchiveOptions
     /// <summary>How often segments are merged and old objects removed. It keeps single segments to about two pages of a listing.</summary>
     public TimeSpan UpkeepInterval { get; init; } = TimeSpan.FromMinutes(5);
 
+    /// <summary>The objects that upkeep reads or deletes at once. With them it keeps up with a store that takes two seconds for a call.</summary>
+    public int CallsAtOnce { get; init; } = 16;
+
     /// <summary>The pause after failed upkeep. Each attempt at a base makes the member flush its store.</summary>
     public TimeSpan UpkeepRetryInterval { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -57,6 +66,9 @@ public sealed record ArchiveOptions
 
     /// <summary>A new base is also due when the changes are larger than the last base and than this. It bounds the time of a restore.</summary>
     public long BaseAfterBytes { get; init; } = 64L << 20;
+
+    /// <summary>The longest pause after a base that did not fit. The pause doubles, because each attempt fills the store for a moment.</summary>
+    public TimeSpan FullStorePauseMax { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>How long a base waits for the member or the store. Meanwhile it keeps files of the member on disk.</summary>
     public TimeSpan BasePatience { get; init; } = TimeSpan.FromMinutes(1);

@@ -3,7 +3,7 @@ using KvStore.Platform;
 
 namespace KvStore.Archive;
 
-/// <summary>What a member's archive needs from its environment. Both of its threads use all of it.</summary>
+/// <summary>What a member's archive needs from its environment. All of its threads use it.</summary>
 public sealed record ArchivePlatform
 {
     public required IArchiveStore Store { get; init; }
@@ -31,4 +31,5 @@ public enum ArchiveEvent
     Expired,
     FoundDamage,
     Branched,
+    DeletionRefused,
 }

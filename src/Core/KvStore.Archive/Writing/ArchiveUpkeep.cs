@@ -8,6 +8,10 @@ namespace KvStore.Archive;
 /// The slow work on the member that writes: bases, merging and deleting. It has its own thread, so that no segment waits for it. Each round
 /// begins with a listing and may end at any step, and rounds of two members may overlap.
 /// </summary>
+/// <remarks>
+/// Changes come first. A base or a merge that finds the store full gives its space back at once, and both then pause. A job that fails does
+/// not keep the later ones from running, because deleting is what makes room.
+/// </remarks>
 internal sealed class ArchiveUpkeep : IDisposable
 {
     private readonly ArchivePlatform _platform;
@@ -21,6 +25,8 @@ internal sealed class ArchiveUpkeep : IDisposable
     private IEnumerator<TimeSpan>? _round;
     private Instant _roundDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
+    private (Instant Until, TimeSpan Pause, string? Problem) _full = (new(long.MinValue), TimeSpan.Zero, null);
+    private string? _roundProblem;
     private ulong _keyId;
     private long _spanWithBase;
     private long _baseLostTicks;
@@ -36,7 +42,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         var buffer = new ByteWriter();
         _codec = new FrameCodec(2 * _options.ObjectBytes);
         _bases = new BaseWriter(platform, feed, writer, _codec, buffer);
-        _merger = new SegmentMerger(platform, _options.ObjectBytes, buffer);
+        _merger = new SegmentMerger(platform, _options, buffer);
         _cleaner = new ArchiveCleaner(platform, feed, _merger);
     }
 
@@ -54,6 +60,8 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     /// <summary>Why the last round failed. Any thread.</summary>
     public string? Problem => _problem;
+
+    private bool IsStoreFull => _platform.Node.Now < _full.Until;
 
     /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
     public TimeSpan Step()
@@ -77,14 +85,17 @@ internal sealed class ArchiveUpkeep : IDisposable
         // The outage that ended the last round is over, and may have left a gap that needs a base.
         if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
             (_roundDue, _retryDue, _writerFailures) = (now, now, state.Failures);
-        if (_round is null && (now < _retryDue || (now < _roundDue && state.End!.Header.Span == SpanWithBase)))
+        if (_round is null && (now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsStoreFull))))
             return _options.PollInterval;
         try
         {
             if ((_round ??= Round(state.End!).GetEnumerator()).MoveNext())
                 return _round.Current;
             EndRound();
-            (_problem, _roundDue, _retryDue) = (null, now + _options.UpkeepInterval, now + _options.RetryInterval);
+            if (_roundProblem is { } problem)
+                OnFailure(problem);
+            else
+                (_problem, _roundDue, _retryDue) = (IsStoreFull ? _full.Problem : null, now + _options.UpkeepInterval, now + _options.RetryInterval);
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
@@ -117,6 +128,7 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     private IEnumerable<TimeSpan> Round(SegmentEnd end)
     {
+        _roundProblem = null;
         using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys());
         yield return TimeSpan.Zero;
         // This may be a bare mount point. The writer decides how long to wait for the mount.
@@ -126,22 +138,90 @@ internal sealed class ArchiveUpkeep : IDisposable
             yield break;
         }
 
-        if (IsBaseDue(reader, end.Header))
+        var damaged = _merger.LastDamaged;
+        foreach (var job in Jobs(reader, end))
         {
-            foreach (var pause in _bases.Run(_writer.State.End ?? end, span => Volatile.Write(ref _spanWithBase, span)))
-                yield return pause;
-            reader.Refresh();
+            using var steps = job.GetEnumerator();
+            while (TryStep(steps))
+                yield return steps.Current;
         }
 
-        var damaged = _merger.LastDamaged;
-        foreach (var pause in _merger.Run(reader.Catalog))
-            yield return pause;
-        reader.Refresh();
-        foreach (var pause in _cleaner.Run(reader))
-            yield return pause;
         // If the newest base needs the damaged segment, the next round begins at once.
         if (_merger.LastDamaged > damaged && reader.Catalog.Bases is [.., var newest])
             OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
+    }
+
+    private IEnumerable<IEnumerable<TimeSpan>> Jobs(ArchiveReader reader, SegmentEnd end)
+    {
+        var writesBase = IsBaseDue(reader, end.Header) && !IsStoreFull;
+        // A base would wait in vain for the changes before it, and keep the deletions waiting.
+        if (writesBase && _writer.State.Problem is { } problem)
+            _roundProblem = problem;
+        else if (writesBase)
+            yield return _bases.Run(_writer.State.End ?? end, OnBaseWritten);
+        yield return Deleting(_cleaner.Delete(_bases.Unfinished));
+        if (writesBase)
+            reader.Refresh();
+        if (!IsStoreFull)
+        {
+            yield return _merger.Run(reader.Catalog);
+            if (IsStoreFull)
+                _merger.Undo();
+            reader.Refresh();
+        }
+
+        foreach (var job in _cleaner.Jobs(reader))
+            yield return Deleting(job);
+    }
+
+    /// <summary>A store may keep its objects on purpose. That is no failure of the archive.</summary>
+    private IEnumerable<TimeSpan> Deleting(IEnumerable<TimeSpan> job)
+    {
+        using var steps = job.GetEnumerator();
+        while (TryDelete())
+            yield return steps.Current;
+
+        bool TryDelete()
+        {
+            try
+            {
+                return steps.MoveNext();
+            }
+            catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied)
+            {
+                _bases.Unfinished.Clear();
+                _platform.OnEvent(ArchiveEvent.DeletionRefused, refused.Message);
+                return false;
+            }
+        }
+    }
+
+    /// <summary>False at the end of a job, and after its failure.</summary>
+    private bool TryStep(IEnumerator<TimeSpan> steps)
+    {
+        try
+        {
+            return steps.MoveNext();
+        }
+        catch (Exception failed) when (failed is StorageException or ArchiveException)
+        {
+            var problem = failed is StorageException { Failure: StorageFailure.NoSpace } ? OnFull(failed.Message) : failed.Message;
+            _roundProblem ??= problem;
+            return false;
+        }
+    }
+
+    private string OnFull(string cause)
+    {
+        var pause = TimeSpan.FromTicks(Math.Clamp(2 * _full.Pause.Ticks, _options.UpkeepInterval.Ticks, _options.FullStorePauseMax.Ticks));
+        _full = (_platform.Node.Now + pause, pause, $"the store has no room for a new base or a merge, so old objects cannot go: {cause}");
+        return _full.Problem;
+    }
+
+    private void OnBaseWritten(long span)
+    {
+        _full.Pause = TimeSpan.Zero;
+        Volatile.Write(ref _spanWithBase, span);
     }
 
     private bool IsBaseDue(ArchiveReader reader, FrameHeader end)

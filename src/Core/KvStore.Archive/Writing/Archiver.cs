@@ -1,11 +1,14 @@
 namespace KvStore.Archive;
 
 /// <summary>
-/// A member's part in its cluster's archive. It has two jobs, which each need a thread of their own because the store may hang. The
+/// A member's part in its cluster's archive. It has three jobs, which each need a thread of their own because the store or the disk may hang. The
 /// composition root calls each job's step, and waits for the returned time before it calls it again.
 /// </summary>
 public sealed class Archiver : IDisposable
 {
+    /// <summary>An upload that takes longer may be the start of an outage.</summary>
+    private static readonly TimeSpan UsualUploadMax = TimeSpan.FromSeconds(1);
+
     private readonly ArchivePlatform _platform;
     private readonly ChangeFeed _feed;
     private volatile Jobs _jobs;
@@ -28,8 +31,7 @@ public sealed class Archiver : IDisposable
             var (writer, upkeep, failures, gaps) = _jobs;
             var (state, now) = (writer.State, _feed.WallTime);
             var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.SpanWithBase;
-            // A follower has not looked since its last check.
-            var lag = now - (state.BehindSince ?? now) - (state.HasDuty ? TimeSpan.Zero : _feed.Options.CheckInterval);
+            var (lag, queue) = (LagOfChanges(state, now), _feed.Queue.View);
             if (lacksBase && now - ArchiveTimes.Later(state.SpanSince, upkeep.BaseLostAt) is var withoutBase && withoutBase > lag)
                 lag = withoutBase;
             return new ArchiveHealth
@@ -40,7 +42,9 @@ public sealed class Archiver : IDisposable
                 End = state.End?.Header.Position,
                 Problem = writer.History == 0
                     ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release"
-                    : state.Problem ?? upkeep.Problem ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
+                    : queue.Problem ?? state.Problem ?? upkeep.Problem ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
+                WaitingBytes = queue.WaitingBytes,
+                TimeLeft = queue.TimeLeft,
                 Failures = failures + state.Failures + upkeep.Failures,
                 Gaps = gaps + state.Gaps + upkeep.Gaps,
             };
@@ -49,6 +53,18 @@ public sealed class Archiver : IDisposable
 
     /// <summary>True unless the archive is known to have all that this member has applied. Any thread.</summary>
     public bool HasUnarchivedChanges => _feed.Head.Last.Index > _jobs.Writer.State.Covered;
+
+    /// <summary>Also call this as soon as possible after <see cref="ChangeFeed.WakeQueue"/>.</summary>
+    public TimeSpan StepQueue()
+    {
+        var before = _feed.Queue.View.Head.Last;
+        _feed.StepQueue(QueueNeeds());
+        // The writer's own pause comes on top of this one.
+        return _feed.Queue.View.Head.Last == before ? _feed.Options.PollInterval : _feed.Options.PollInterval / 2;
+    }
+
+    /// <summary>On the thread of <see cref="StepQueue"/>, when the member applies no more: makes the changes durable that are not archived.</summary>
+    public void FinishQueue() => _feed.StepQueue(QueueNeeds() with { IsBehind = HasUnarchivedChanges, IsLastStep = true });
 
     public TimeSpan StepWriting()
     {
@@ -67,7 +83,7 @@ public sealed class Archiver : IDisposable
         return _upkeep.Step();
     }
 
-    /// <summary>On the thread of <see cref="StepWriting"/>, when the member applies no more: writes what is left, until a failure.</summary>
+    /// <summary>On the thread of <see cref="StepWriting"/>, after <see cref="FinishQueue"/>: writes what is left, until a failure.</summary>
     public void FinishWriting()
     {
         _jobs.Writer.BeginStop();
@@ -81,11 +97,32 @@ public sealed class Archiver : IDisposable
     /// <inheritdoc cref="OnWritingFailed"/>
     public void OnUpkeepFailed(string problem) => _upkeep.OnFailure(problem);
 
-    /// <summary>Only when both jobs have ended.</summary>
+    /// <summary>Only when all jobs have ended.</summary>
     public void Dispose()
     {
         _upkeep.Dispose();
         _jobs.Writer.Dispose();
+        _feed.Queue.Dispose();
+    }
+
+    private TimeSpan LagOfChanges(WriterState state, DateTime now)
+    {
+        var queue = _feed.Queue.View;
+        var since = state.BehindSince ?? (_feed.Head.Last.Index > queue.Head.Last.Index ? queue.HeadTime : now);
+        // A follower has not looked since its last check.
+        return now - since - (state.HasDuty ? TimeSpan.Zero : _feed.Options.CheckInterval);
+    }
+
+    private QueueNeeds QueueNeeds()
+    {
+        var state = _jobs.Writer.State;
+        return new QueueNeeds
+        {
+            Archived = state.Covered,
+            KeepsOldest = state.KeepsOldest,
+            IsBehind = state.Problem is not null || LagOfChanges(state, _feed.WallTime) > _feed.Options.SegmentInterval + UsualUploadMax,
+            StoreFileBytes = () => _platform.Node.Sizes.TotalBytes,
+        };
     }
 
     private void FollowHistory()
@@ -130,6 +167,12 @@ public sealed record ArchiveHealth
     public required ArchivePosition? End { get; init; }
 
     public required string? Problem { get; init; }
+
+    /// <summary>The disk space of the changes that this member does not know to be archived.</summary>
+    public required long WaitingBytes { get; init; }
+
+    /// <summary>How long this member could keep changes from now on, at their present rate. At most a month.</summary>
+    public required TimeSpan TimeLeft { get; init; }
 
     /// <summary>Failed attempts since the member's start.</summary>
     public required long Failures { get; init; }

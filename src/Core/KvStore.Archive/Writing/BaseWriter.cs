@@ -12,6 +12,9 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
     private readonly ArchiveOptions _options = feed.Options;
     private readonly List<StoreCopy> _unreturned = [];
 
+    /// <summary>The parts of the last attempt, unless a base may name them. They are for the caller to delete.</summary>
+    public List<string> Unfinished { get; } = [];
+
     /// <summary>Yields the pauses between its steps. Reports the span of the base, unless that span ends first.</summary>
     public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
     {
@@ -39,19 +42,8 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
                 Time = ArchiveTimes.Later(copied, state.End!.Header.Time),
                 Previous = end.Hash,
             };
-            foreach (var frame in BaseFrames.Of(copy.Store, header, _options.ObjectBytes, codec, body, platform.Keys(), platform.Random))
-            {
-                deadline = platform.Node.Now + _options.BasePatience;
-                while (!TryUpload(frame, deadline))
-                    yield return _options.RetryInterval;
-                if (frame.Header.Kind == FrameKind.Base)
-                {
-                    onWritten(header.Span);
-                    platform.OnEvent(ArchiveEvent.BaseWritten, frame.Header.Position.ToString());
-                }
-
-                yield return TimeSpan.Zero;
-            }
+            foreach (var pause in Upload(BaseFrames.Of(copy.Store, header, _options.ObjectBytes, codec, body, platform.Keys(), platform.Random), onWritten))
+                yield return pause;
         }
         finally
         {
@@ -62,6 +54,33 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
 
     /// <summary>Call this at each step: the member's lane may have been full.</summary>
     public void ReturnCopies() => _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
+
+    private IEnumerable<TimeSpan> Upload(IEnumerable<ArchiveFrame> frames, Action<long> onWritten)
+    {
+        var (earlier, lastBegan) = (Unfinished.Count, default(Instant?));
+        foreach (var frame in frames)
+        {
+            var (began, isLast) = (platform.Node.Now, frame.Header.Kind == FrameKind.Base);
+            // Another member deletes the parts of an upload that has added none for the whole grace (AR-2).
+            var deadline = (lastBegan ?? began) + (_options.DeletionGrace / 2);
+            if (isLast)
+                Unfinished.RemoveRange(earlier, Unfinished.Count - earlier);
+            else
+                Unfinished.Add(frame.Source);
+            while (platform.Node.Now < deadline && !TryUpload(frame, began + _options.BasePatience))
+                yield return _options.RetryInterval;
+            if (platform.Node.Now >= deadline)
+                throw new ArchiveException("cannot write a base: its upload has paused for too long");
+            if (isLast)
+            {
+                onWritten(frame.Header.Span);
+                platform.OnEvent(ArchiveEvent.BaseWritten, frame.Header.Position.ToString());
+            }
+
+            lastBegan = began;
+            yield return TimeSpan.Zero;
+        }
+    }
 
     private TimeSpan Wait(Instant deadline, string reason) =>
         platform.Node.Now < deadline ? _options.PollInterval : throw new ArchiveException($"cannot write a base: {reason}");
@@ -74,7 +93,7 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
                 return true;
             throw ArchiveException.Foreign(frame.Source, "this member has chosen its name, but did not write it");
         }
-        catch (StorageException) when (platform.Node.Now < deadline)
+        catch (StorageException failed) when (failed.Failure != StorageFailure.NoSpace && platform.Node.Now < deadline)
         {
             return false;
         }

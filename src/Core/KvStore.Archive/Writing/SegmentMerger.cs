@@ -7,8 +7,9 @@ namespace KvStore.Archive;
 /// AR-5: a segment is merged only if the next one follows it. A writer that was held up may have created a deleted number again (AR-2),
 /// and such a segment has no successor.
 /// </remarks>
-internal sealed class SegmentMerger(ArchivePlatform platform, int objectBytes, ByteWriter joined)
+internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
+    private readonly List<(string Name, Instant Created)> _created = [];
     private long _first;
     private FrameHeader? _last;
 
@@ -17,17 +18,18 @@ internal sealed class SegmentMerger(ArchivePlatform platform, int objectBytes, B
 
     public IEnumerable<TimeSpan> Run(ArchiveCatalog catalog)
     {
-        joined.Clear(2 * objectBytes);
+        joined.Clear(2 * options.ObjectBytes);
+        _created.Clear();
         var done = Math.Max(LastDamaged, catalog.Changes.FindLast(static listed => listed.IsMerged)?.Last ?? 0);
         var segments = catalog.Changes.FindAll(listed => listed.First > done);
         ArchiveFrame? held = null;
-        foreach (var listed in segments.Count > 1 ? segments : [])
+        foreach (var (listed, content) in Fetch(segments.Count > 1 ? segments : []))
         {
-            var next = TryRead(catalog.History, listed);
+            var next = TrySplit(catalog.History, listed, content);
             var follows = held is not null && next is not null && next.Follows(held);
             if (held is not null && next is not null && !follows)
                 OnDamage(next.Header.Number - 1, $"{next.Source} does not follow {held.Source}");
-            if (!follows || joined.WrittenCount + held!.Bytes.Length > objectBytes)
+            if (!follows || joined.WrittenCount + held!.Bytes.Length > options.ObjectBytes)
                 Flush();
             if (follows)
                 Add(held!);
@@ -44,10 +46,32 @@ internal sealed class SegmentMerger(ArchivePlatform platform, int objectBytes, B
         platform.OnEvent(ArchiveEvent.FoundDamage, message);
     }
 
-    private ArchiveFrame? TryRead(ulong history, ListedChanges listed)
+    /// <summary>Gives back the space of what the last run has merged, unless another member may already count on it (AR-2).</summary>
+    public void Undo()
     {
-        // It was just listed, so another member has merged and deleted it.
-        var content = platform.Store.Read(listed.Name) ?? throw ArchiveException.Missing(listed.Name);
+        // The newest first: segments before a merged object are taken for merged.
+        for (; _created is [.., var (name, created)] && platform.Node.Now - created < options.DeletionGrace / 2; _created.RemoveAt(_created.Count - 1))
+            platform.Store.Delete(name);
+    }
+
+    private IEnumerable<(ListedChanges, byte[])> Fetch(List<ListedChanges> segments)
+    {
+        for (var first = 0; first < segments.Count;)
+        {
+            var (count, bytes) = (1, segments[first].Bytes);
+            while (first + count < segments.Count && count < options.CallsAtOnce && (bytes += segments[first + count].Bytes) <= 2 * options.ObjectBytes)
+                count++;
+            // They were just listed, so another member has merged and deleted one that is missing.
+            foreach (var content in platform.Store.ReadAll(segments.GetRange(first, count).ConvertAll(static listed => listed.Name)))
+            {
+                var listed = segments[first++];
+                yield return (listed, content ?? throw ArchiveException.Missing(listed.Name));
+            }
+        }
+    }
+
+    private ArchiveFrame? TrySplit(ulong history, ListedChanges listed, byte[] content)
+    {
         try
         {
             return ArchiveFrame.Split(listed.Name, content, FrameKind.Segment, history, listed.First, listed.Last)[0];
@@ -73,8 +97,13 @@ internal sealed class SegmentMerger(ArchivePlatform platform, int objectBytes, B
             return;
         var name = ArchiveNames.OfMerged(_last!.History, _first, _last.Number, _last.Time);
         // If it exists, another member has joined the same segments. It is read back before they are deleted.
+        var started = platform.Node.Now;
         if (platform.Store.TryCreate(name, joined.WrittenMemory))
+        {
+            _created.Add((name, started));
             platform.OnEvent(ArchiveEvent.Merged, name);
+        }
+
         joined.Clear();
     }
 }

@@ -6,6 +6,9 @@ namespace KvStore.Node;
 /// <summary>Sees what each entry writes to the store. The start and then the Apply lane call it, in the order of the log. It must not block or throw.</summary>
 public interface IChangeObserver
 {
+    /// <summary>The time in microseconds since 1970. A leader with an observer dates each command (<see cref="CommandDates"/>). Any thread.</summary>
+    long NowMicros { get; }
+
     /// <summary>The member goes on from this store: at the start, when the lanes begin, and after a snapshot has replaced its store.</summary>
     void OnStore(IOrderedStore store, LogIndex applied, Revision current);
 

@@ -7,7 +7,7 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>Decides which proposals are passed to raft, wait for a leader, or are refused with etcd's errors. Owned by the Consensus lane.</summary>
-internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable peers, TxnGate txns, ConsensusLane lane)
+internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable peers, TxnGate txns, CommandDates dates, ConsensusLane lane)
 {
     private static readonly TimeSpan _tellDropsAfter = TimeSpan.FromSeconds(10);
 
@@ -169,7 +169,8 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         }
 
         var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
-        var result = canBeRepeated ? _raft.ForwardInTerm(proposal.Command) : _raft.Propose(proposal.Command);
+        var command = _raft.Role == RaftRole.Leader ? dates.Dated(proposal.Command) : proposal.Command;
+        var result = canBeRepeated ? _raft.ForwardInTerm(command) : _raft.Propose(command);
         _wasOverloaded = result == ProposeResult.Overloaded;
         if (canBeRepeated && result == ProposeResult.Forwarded)
             _forwarded.Add(proposal, _raft.Term);

@@ -28,6 +28,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly PeerSender _sender;
     private readonly ConsensusOutboxes _to;
     private readonly Admission _admission;
+    private readonly CommandDates _dates;
     private readonly ReadWaiters _reads;
     private readonly MembershipQueue _changes;
     private readonly RollCalls _rolls;
@@ -61,7 +62,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _vitals = vitals;
         _probes = new RenewalProbes(options, raft);
         _catchUps = new CatchUpReports(options, raft, sender, store);
-        _admission = new Admission(options, raft, peers, new TxnGate(options, store), this);
+        _dates = new CommandDates(platform.Changes);
+        _admission = new Admission(options, raft, peers, new TxnGate(options, store), _dates, this);
         _reads = new ReadWaiters(options, prng, this);
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
@@ -293,7 +295,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void ProposeAsLeader(Term term, ReadOnlyMemory<byte> command)
     {
         if (_raft.Role == RaftRole.Leader && _raft.Term == term)
-            _raft.Propose(command, leaderOnly: true);
+            _raft.Propose(_dates.Dated(command), leaderOnly: true);
     }
 
     // Peers and time

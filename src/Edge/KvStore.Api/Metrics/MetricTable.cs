@@ -162,6 +162,8 @@ public static class MetricTable
         new("kvstore_archive_is_writer", Gauge, "Is 1 on the member that writes the archive, otherwise 0."),
         new("kvstore_archive_failures_total", Counter, "Failed attempts to read or write the archive."),
         new("kvstore_archive_gaps_total", Counter, "Gaps that this member has left in the archive."),
+        new("kvstore_archive_queue_bytes", Gauge, "Disk space of the changes that this member does not know to be archived."),
+        new("kvstore_archive_queue_seconds_left", Gauge, "How long this member could keep changes for the archive from now on, at their present rate. At most a month."),
         new("kvstore_audit_lines_written_total", Counter, "Lines written to the audit log."),
         new("kvstore_audit_lines_dropped_total", Counter, "Lines of the audit log that were dropped because its queue was full."),
         new("kvstore_audit_calls_refused_total", Counter, "Calls that were refused because the audit log was behind."),

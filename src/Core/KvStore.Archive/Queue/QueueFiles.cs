@@ -1,0 +1,166 @@
+using System.Globalization;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>The directory of a member's queue. Each file has changes in a row, and is named by the index of its first.</summary>
+public sealed record QueueDirectory(IFileSystem Files, string Path)
+{
+    public static QueueDirectory Of(IFileSystem files, Node.NodeOptions member) => new(files, member.MemberDirectory + "/archive-queue");
+
+    internal string PathOf(LogIndex first) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{first.Value:d20}");
+}
+
+/// <param name="First">The index of its first change.</param>
+/// <param name="Last">No change in it has a higher index, and no change in a later file such a low one.</param>
+/// <param name="Length">The bytes that are known to be written.</param>
+internal readonly record struct QueueFile(LogIndex First, LogIndex Last, long Length);
+
+/// <summary>Appends to the files of a queue, and removes them. One thread.</summary>
+/// <remarks>After a failure, the next change begins a new file. So only the end of a file can be torn.</remarks>
+internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
+{
+    private readonly List<QueueFile> _all = [];
+    private IFile? _open;
+
+    /// <summary>The files from this one on may have bytes that are not synced.</summary>
+    private LogIndex? _unsyncedFrom;
+
+    /// <summary>Oldest first.</summary>
+    public IReadOnlyList<QueueFile> All => _all;
+
+    public long Bytes { get; private set; }
+
+    public bool IsSynced => _unsyncedFrom is null;
+
+    /// <summary>The length of the file that the next change goes to.</summary>
+    public long OpenBytes => _open is null ? 0 : _all[^1].Length;
+
+    /// <summary>Finds the files of the last run, without the changes after <paramref name="applied"/>: the member will apply those again.</summary>
+    public void Load(LogIndex applied)
+    {
+        _all.Clear();
+        directory.Files.CreateDirectory(directory.Path);
+        foreach (var name in directory.Files.List(directory.Path))
+        {
+            if (!ulong.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number) || new LogIndex(number) is not { Value: > 0 } first)
+                continue;
+            if (first > applied)
+            {
+                directory.Files.Delete($"{directory.Path}/{name}");
+                continue;
+            }
+
+            if (_all.Count > 0)
+                _all[^1] = _all[^1] with { Last = first.Previous };
+            using var file = directory.Files.OpenForReading(directory.PathOf(first));
+            _all.Add(new QueueFile(first, applied, file.Length));
+        }
+
+        if (_all.Count > 0)
+            _all[^1] = CutAfter(_all[^1], applied);
+        Bytes = 0;
+        foreach (var file in _all)
+            Bytes += file.Length;
+        // The last run may have been killed.
+        _unsyncedFrom = _all.Count > 0 ? _all[0].First : null;
+    }
+
+    /// <summary>The bytes of the changes from <paramref name="first"/> to <paramref name="last"/> come in two parts.</summary>
+    public void Append(LogIndex first, LogIndex last, ReadOnlySpan<byte> start, ReadOnlySpan<byte> rest)
+    {
+        var isNew = _open is null;
+        var file = isNew ? new QueueFile(first, last, 0) : _all[^1];
+        try
+        {
+            _open ??= directory.Files.Create(directory.PathOf(first));
+            _open.WriteAt(file.Length, start);
+            if (!rest.IsEmpty)
+                _open.WriteAt(file.Length + start.Length, rest);
+        }
+        catch (StorageException)
+        {
+            // What was written of these changes stays behind the known length. They are written again, under a name of their own.
+            Close();
+            throw;
+        }
+
+        if (!isNew)
+            Forget(_all.Count - 1);
+        Add(file with { Last = last, Length = file.Length + start.Length + rest.Length });
+    }
+
+    /// <summary>Takes in the file of a <see cref="LargeChange"/>.</summary>
+    public void Adopt(in QueuedChange change)
+    {
+        Close();
+        Add(new QueueFile(change.Point.Index, change.Point.Index, change.Bytes));
+    }
+
+    public void Close()
+    {
+        _open?.Dispose();
+        _open = null;
+    }
+
+    public void RemoveAt(int place)
+    {
+        if (place == _all.Count - 1)
+            Close();
+        if (directory.PathOf(_all[place].First) is var path && directory.Files.Exists(path))
+            directory.Files.Delete(path);
+        Forget(place);
+    }
+
+    public void Sync()
+    {
+        foreach (var listed in _all)
+        {
+            if (listed.First < _unsyncedFrom)
+                continue;
+            using var file = directory.Files.Open(directory.PathOf(listed.First));
+            file.Sync();
+        }
+
+        directory.Files.SyncDirectory(directory.Path);
+        directory.Files.SyncDirectory(directory.Path[..directory.Path.LastIndexOf('/')]);
+        _unsyncedFrom = null;
+    }
+
+    public void Dispose() => Close();
+
+    private void Add(QueueFile file)
+    {
+        _all.Add(file);
+        Bytes += file.Length;
+        _unsyncedFrom ??= file.First;
+    }
+
+    private void Forget(int place)
+    {
+        Bytes -= _all[place].Length;
+        _all.RemoveAt(place);
+    }
+
+    /// <summary>The cut must be durable: another entry may get the index of one that it removes.</summary>
+    private QueueFile CutAfter(QueueFile last, LogIndex applied)
+    {
+        var length = 0L;
+        using (var reader = new QueueReader(directory))
+        {
+            while (reader.HeadAt(last, length) is { } change && change.Point.Index <= applied)
+                length += change.Bytes;
+        }
+
+        if (length < last.Length)
+        {
+            using var file = directory.Files.Open(directory.PathOf(last.First));
+            file.Truncate(length);
+            file.Sync();
+        }
+
+        directory.Files.SyncDirectory(directory.Path);
+        return last with { Length = length };
+    }
+}

@@ -1,0 +1,68 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Reads changes from a queue's files while another thread appends to them and removes them. One thread.</summary>
+internal sealed class QueueReader(QueueDirectory directory) : IDisposable
+{
+    /// <summary>Small changes are read by the hundred.</summary>
+    private const int WindowBytes = 32 << 10;
+
+    private readonly byte[] _window = new byte[WindowBytes];
+    private (LogIndex First, IFile File)? _open;
+    private long _windowStart;
+    private int _windowLength;
+
+    /// <summary>Null at the end of the file, and if the file has gone or is damaged there.</summary>
+    public QueuedChange? HeadAt(in QueueFile file, long offset)
+    {
+        Span<byte> head = stackalloc byte[QueuedChange.HeadBytes];
+        return TryRead(file, offset, head) && QueuedChange.Read(head) is { IsIntact: true } change && offset + change.Bytes <= file.Length ? change : null;
+    }
+
+    /// <summary>False if the file has gone or is damaged there.</summary>
+    public bool TryReadResults(in QueueFile file, long offset, in QueuedChange change, Span<byte> results) =>
+        TryRead(file, offset + QueuedChange.HeadBytes, results) && Crc32C.Of(results) == change.ResultSum;
+
+    /// <summary>A file that was removed keeps its space while it is open.</summary>
+    public void CloseBefore(LogIndex first)
+    {
+        if (_open?.First < first)
+            Dispose();
+    }
+
+    public void Dispose()
+    {
+        _open?.File.Dispose();
+        (_open, _windowLength) = (null, 0);
+    }
+
+    private bool TryRead(in QueueFile file, long offset, Span<byte> bytes)
+    {
+        if (offset + bytes.Length > file.Length)
+            return false;
+        try
+        {
+            if (_open?.First != file.First)
+            {
+                Dispose();
+                _open = (file.First, directory.Files.OpenForReading(directory.PathOf(file.First)));
+            }
+
+            if (bytes.Length > WindowBytes)
+                return _open.Value.File.ReadAt(offset, bytes) == bytes.Length;
+            if (offset < _windowStart || offset + bytes.Length > _windowStart + _windowLength)
+            {
+                _windowLength = 0;
+                (_windowStart, _windowLength) = (offset, _open.Value.File.ReadAt(offset, _window.AsSpan(0, (int)Math.Min(WindowBytes, file.Length - offset))));
+            }
+
+            return offset + bytes.Length <= _windowStart + _windowLength && _window.AsSpan((int)(offset - _windowStart), bytes.Length).TryCopyTo(bytes);
+        }
+        catch (StorageException failed) when (failed.Failure != StorageFailure.TooManyFiles)
+        {
+            return false;
+        }
+    }
+}

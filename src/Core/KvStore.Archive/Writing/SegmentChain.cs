@@ -1,0 +1,191 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Finds the end of a history's segments, and adds to it. The writer's thread only, which the store may hold up for any time.</summary>
+/// <remarks>
+/// <code>
+///            Look            Probe           Seal
+///   Unknown ─────► Unprobed ──────► Ready ◄───────► Unanswered
+///      ▲                              │     Upload       │
+///      └──── new leader, objects gone ┴── number lost ───┘
+/// </code>
+/// AR-1: a segment is created only if its number is free, and names the hash of the one before it. So there is one chain, however many
+/// members believe that they write. A member that loses a number goes on from the winner's segment, because all apply the same results.
+/// AR-2: a number is free again when its segment is deleted, but only after <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts
+/// its idea of the end for half of that time, and then lists the segments again, even if its uploads succeed: the store may have been
+/// exchanged, as by a late mount. The newest segment is never deleted.
+/// </remarks>
+internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
+{
+    private readonly ArchiveOptions _options = feed.Options;
+    private readonly FrameCodec _codec = new(2 * feed.Options.ObjectBytes);
+    private bool _mustLook = true;
+    private Instant _confirmed;
+    private Instant? _missingSince;
+
+    /// <summary>The same bytes are sent until there is an answer.</summary>
+    private ArchiveFrame? _unanswered;
+
+    public ChainState State => _mustLook ? ChainState.Unknown : !IsProbed ? ChainState.Unprobed : _unanswered is null ? ChainState.Ready : ChainState.Unanswered;
+
+    /// <summary>The last segment that is known. Null before the first look, and if there is none that can be read.</summary>
+    public SegmentEnd? End { get; private set; }
+
+    public long LastNumber { get; private set; }
+
+    public bool HasLooked { get; private set; }
+
+    public bool IsProbed { get; private set; }
+
+    public bool TrustsEnd => !_mustLook && Now - _confirmed < _options.DeletionGrace / 2;
+
+    private Instant Now => platform.Node.Now;
+
+    /// <summary>Another member may have written meanwhile.</summary>
+    public void OnNewLeader(bool isSelf) => (_unanswered, _mustLook) = (null, _mustLook || isSelf);
+
+    public void DoubtEnd() => _mustLook = true;
+
+    /// <summary>The history's own object may have gone, too.</summary>
+    public void OnObjectsGone() => (_mustLook, IsProbed) = (true, false);
+
+    /// <summary>Finds the last segment. False if it is the one that the last look or upload knew.</summary>
+    public bool Look()
+    {
+        var (started, hadLooked, before) = (Now, HasLooked, LastNumber);
+        var found = default(ListedChanges);
+        foreach (var listed in platform.Store.List(ArchiveNames.Folder(history, ArchiveNames.Segments), ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0))))
+            found = ArchiveNames.ReadChanges(history, listed) ?? found;
+        if (found is null)
+            (End, LastNumber) = (null, ArchiveCatalog.Read(platform.Store, history).LastNumber);
+        else if (found.Last != End?.Header.Number)
+            (End, LastNumber) = (ReadEnd(found), found.Last);
+        AwaitMount();
+        // Another member may have begun the archive between the two listings.
+        _mustLook = found is null && LastNumber > 0 && platform.Store.Read(ArchiveNames.OfSegment(history, LastNumber)) is not null;
+        (HasLooked, _confirmed, _unanswered) = (true, started, null);
+        return !hadLooked || LastNumber != before;
+    }
+
+    /// <summary>Creates the history's own object, and makes sure that the store refuses to create it again.</summary>
+    public void Probe()
+    {
+        var body = new ByteWriter();
+        feed.LineageOf(history).Write(body);
+        var header = new FrameHeader { Kind = FrameKind.History, History = history, Time = feed.WallTime };
+        // It has nothing secret, and must stay readable when its key is long gone.
+        var frame = _codec.Seal(ArchiveNames.OfHistory(history), header, body.WrittenSpan, ArchiveKeys.None, platform.Random);
+        if (platform.Store.TryCreate(frame.Source, frame.Bytes) && platform.Store.TryCreate(frame.Source, frame.Bytes))
+        {
+            throw new ArchiveException("the store overwrites objects in spite of If-None-Match, so two members could damage the archive; "
+                + "to accept that, add conditional-writes=false to the URL");
+        }
+
+        IsProbed = true;
+    }
+
+    /// <summary>A span begins with an empty segment.</summary>
+    public FrameHeader FirstOfSpan(ChangePoint last) => new()
+    {
+        Kind = FrameKind.Segment,
+        History = history,
+        Number = LastNumber + 1,
+        Span = LastNumber + 1,
+        After = last.Index,
+        End = last,
+        Time = ArchiveTimes.Later(feed.WallTime, End?.Header.Time ?? DateTime.UnixEpoch),
+    };
+
+    public void Seal(FrameHeader header, ReadOnlySpan<byte> body, ArchiveKeys keys) => _unanswered =
+        _codec.Seal(ArchiveNames.OfSegment(history, header.Number), header with { Previous = End?.Hash ?? default }, body, keys, platform.Random);
+
+    public UploadResult Upload()
+    {
+        var segment = _unanswered!;
+        // An earlier attempt, or a repetition on the way, may have created it.
+        var isOurs = platform.Store.TryCreate(segment.Source, segment.Bytes) || segment.Bytes.Span.SequenceEqual(platform.Store.Read(segment.Source));
+        _unanswered = null;
+        if (!isOurs || !TrustsEnd)
+        {
+            _mustLook = true;
+            return isOurs ? UploadResult.Late : UploadResult.Lost;
+        }
+
+        var header = segment.Header;
+        var isGap = header.BeginsSpan && (header.Number > 1 || _missingSince is not null) && End?.Header.End.Index != header.After;
+        if (isGap)
+            platform.OnEvent(ArchiveEvent.Gap, $"from {End?.Header.Position.ToString() ?? "a lost object"} to {header.Position}");
+        if (header.Number == 1)
+            feed.NoteArchivedHere(history);
+        (End, LastNumber, _missingSince) = (SegmentEnd.Of(segment), header.Number, null);
+        return isGap ? UploadResult.AddedAfterGap : UploadResult.Added;
+    }
+
+    public void Dispose() => _codec.Dispose();
+
+    /// <summary>An empty mount point looks like a new archive. Changes written there would be hidden by the mount.</summary>
+    private void AwaitMount()
+    {
+        if (LastNumber > 0)
+        {
+            _missingSince = null;
+            feed.NoteArchivedHere(history);
+        }
+        else if (feed.WasArchivedHere(history) && Now - (_missingSince ??= Now) < _options.MountPatience)
+        {
+            OnObjectsGone();
+            throw new ArchiveException($"the folder {ArchiveNames.Folder(history)}, which this cluster has written, is missing or empty: is it "
+                + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there");
+        }
+    }
+
+    private SegmentEnd? ReadEnd(ListedChanges listed)
+    {
+        var content = platform.Store.Read(listed.Name) ?? throw ArchiveException.Missing(listed.Name);
+        try
+        {
+            var segment = ArchiveFrame.Split(listed.Name, content, FrameKind.Segment, history, listed.First, listed.Last)[0];
+            // A member with a wrong key file would add objects that the operator cannot read, and one without would add secrets in clear.
+            if (segment.Header.KeyId != 0)
+                platform.Keys().Find(listed.Name, segment.Header.KeyId);
+            return SegmentEnd.Of(segment);
+        }
+        catch (ArchiveException damaged) when (damaged.IsDamage)
+        {
+            platform.OnEvent(ArchiveEvent.FoundDamage, damaged.Message);
+            return null;
+        }
+    }
+}
+
+internal enum ChainState
+{
+    /// <summary>The end must be looked for.</summary>
+    Unknown,
+
+    /// <summary>The end is known, but not whether the store keeps its promises.</summary>
+    Unprobed,
+    Ready,
+
+    /// <summary>The next segment is sealed, and may have been created.</summary>
+    Unanswered,
+}
+
+internal enum UploadResult
+{
+    Added,
+    AddedAfterGap,
+
+    /// <summary>Another member has created a segment with this number.</summary>
+    Lost,
+
+    /// <summary>It took so long that the number may have been free because its segment was deleted (AR-2).</summary>
+    Late,
+}
+
+/// <summary>A segment without its body.</summary>
+internal sealed record SegmentEnd(string Name, FrameHeader Header, FrameHash Hash)
+{
+    public static SegmentEnd Of(ArchiveFrame segment) => new(segment.Source, segment.Header, segment.Hash);
+}

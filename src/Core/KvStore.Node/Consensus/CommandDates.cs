@@ -1,0 +1,25 @@
+using KvStore.Primitives;
+using KvStore.StateMachine;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Adds the time to the commands that a leader puts into its log, for the archive. A member may apply an entry much later, after a crash or
+/// an absence. No release decides anything by this field, and earlier ones skip it.
+/// </summary>
+/// <param name="archive">Without one, commands stay as they are.</param>
+internal sealed class CommandDates(IChangeObserver? archive)
+{
+    public ReadOnlyMemory<byte> Dated(ReadOnlyMemory<byte> command)
+    {
+        if (archive is null)
+            return command;
+        var micros = (ulong)archive.NowMicros;
+        var length = command.Length + 1 + Wire.VarintSize(micros);
+        var dated = length < 1024 ? new byte[length] : LargeArrays.Allocate(length);
+        command.Span.CopyTo(dated);
+        dated[command.Length] = (CommandFields.MicrosField << 3) | (int)Wire.WireType.Varint;
+        Wire.WriteVarint(dated.AsSpan(command.Length + 1), micros);
+        return dated;
+    }
+}

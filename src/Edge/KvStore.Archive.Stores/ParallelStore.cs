@@ -1,0 +1,33 @@
+using KvStore.Platform;
+
+namespace KvStore.Archive.Stores;
+
+/// <summary>Makes the calls of a group at once. One after another, a member's upkeep would fall behind for good with a store that is far away.</summary>
+public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposable
+{
+    public bool TryCreate(string name, ReadOnlyMemory<byte> content) => store.TryCreate(name, content);
+
+    public byte[]? Read(string name) => store.Read(name);
+
+    public IReadOnlyList<byte[]?> ReadAll(List<string> names) => AtOnce(names, store.Read);
+
+    public IReadOnlyList<ListedObject> List(string folder, string after) => store.List(folder, after);
+
+    public IReadOnlyList<string> ListFolders() => store.ListFolders();
+
+    public void Delete(string name) => store.Delete(name);
+
+    public void DeleteAll(List<string> names) => AtOnce(names, name =>
+    {
+        store.Delete(name);
+        return true;
+    });
+
+    public void Dispose() => (store as IDisposable)?.Dispose();
+
+    // Not on the pool: the store waits, and needs the pool for its connections.
+    private static T[] AtOnce<T>(List<string> names, Func<string, T> call) => names is [var only]
+        ? [call(only)]
+        : Task.WhenAll(names.Select(name => Task.Factory.StartNew(() => call(name), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)))
+            .GetAwaiter().GetResult();
+}

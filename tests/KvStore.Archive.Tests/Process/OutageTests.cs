@@ -1,0 +1,143 @@
+using System.Buffers.Binary;
+using System.Diagnostics;
+using System.Globalization;
+using Google.Protobuf;
+using KvStore.Archive.Stores;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Protocol.Mvcc;
+using KvStore.Testing;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>
+/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is away. Meanwhile the leader is killed, and later all
+/// members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
+/// </summary>
+[Collection(nameof(WholeMachine))]
+[Trait("Tier", "e2e")]
+public sealed class OutageTests(ITestOutputHelper output) : IDisposable
+{
+    private const int Keys = 50;
+    private const int ValueBytes = 100_000;
+    private const int PutsPerSecond = 40;
+    private const int Moments = 20;
+
+    private static readonly int Seconds = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_OUTAGE_SECONDS") ?? "6", CultureInfo.InvariantCulture);
+
+    private readonly TestFolder _folder = new();
+    private readonly Random _chance = new(int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture));
+
+    /// <summary>For each put: its revision, and a time after its answer and before the next put.</summary>
+    private readonly List<(Revision Revision, DateTime Time)> _puts = [];
+    private ServerProcess[] _members = [];
+
+    private string Url => "file://" + _folder.Combine("share/archive");
+
+    public void Dispose()
+    {
+        Array.ForEach(_members, static member => member.Dispose());
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task Outage_WithKills_LeavesNoGap_AndRevisionsAndTimesAreRestored()
+    {
+        Directory.CreateDirectory(_folder.Combine("share/archive"));
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Combine("members"), 3, "http", _ => ["--archive-url", Url, "--memory-bytes", "512MiB"]);
+        await StartAsync(_members);
+        using var client = new KvClient(ArchivingMember.OptionsFor(_members[0]) with { Endpoints = [.. _members.Select(static member => "http://" + member.Endpoint)] });
+        await UntilArchivedAsync();
+
+        // A file in the place of the directory makes every use of the store fail.
+        Directory.Move(_folder.Combine("share"), _folder.Combine("away"));
+        await File.WriteAllTextAsync(_folder.Combine("share"), "");
+        await WriteAsync(client, Seconds / 3);
+        var (leader, status) = await LeaderAsync();
+        output.WriteLine($"after a third of the outage: {status.Archive}");
+        status.Archive.QueueBytes.Should().BeGreaterThan(Seconds / 6 * PutsPerSecond * ValueBytes);
+        status.Archive.QueueSecondsLeft.Should().BePositive();
+        await leader.KillAsync();
+        await WriteAsync(client, Seconds / 6);
+        await StartAsync(leader);
+        await WriteAsync(client, Seconds / 6);
+        await Task.WhenAll(_members.Select(static member => member.KillAsync()));
+        await StartAsync(_members);
+        await WriteAsync(client, Seconds / 3);
+        File.Delete(_folder.Combine("share"));
+        Directory.Move(_folder.Combine("away"), _folder.Combine("share"));
+        var back = Stopwatch.StartNew();
+        var history = await UntilArchivedAsync();
+        output.WriteLine($"{_puts.Count} puts were archived {back.Elapsed.TotalSeconds:F0} s after the store was back");
+
+        using var reader = new ArchiveReader(ArchiveUrl.Parse(Url).Open(), Convert.ToUInt64(history, 16), ArchiveKeys.None);
+        ArchiveSpans.Of(reader).Should().ContainSingle();
+        for (var i = 0; i < 2 * Moments; i++)
+        {
+            var last = _chance.Next(Keys, _puts.Count);
+            var moment = i % 2 == 0 ? new ArchiveMoment.AtRevision(_puts[last].Revision) : (ArchiveMoment)new ArchiveMoment.AtTime(_puts[last].Time);
+            NumbersAt(reader, moment).Should().BeEquivalentTo(Enumerable.Range(last - Keys + 1, Keys), moment.ToString());
+        }
+    }
+
+    /// <summary>The number of the last put of each key.</summary>
+    private static Dictionary<ByteString, int>.ValueCollection NumbersAt(ArchiveReader reader, ArchiveMoment moment)
+    {
+        var numbers = new Dictionary<ByteString, int>();
+        ArchiveReplay.To(reader, moment).Run(
+            version =>
+            {
+                var pair = KeyValue.Parser.ParseFrom(version.Pair.Span);
+                numbers[pair.Key] = BinaryPrimitives.ReadInt32BigEndian(pair.Value.Span);
+            },
+            static _ => { });
+        return numbers.Values;
+    }
+
+    private static Task StartAsync(params ServerProcess[] members)
+    {
+        Array.ForEach(members, static member => member.Start());
+        return Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
+    }
+
+    /// <summary>One put after the other, each repeated until it has an answer.</summary>
+    private async Task WriteAsync(KvClient client, int seconds)
+    {
+        using var pace = new PeriodicTimer(TimeSpan.FromSeconds(1.0 / PutsPerSecond));
+        var value = new byte[ValueBytes];
+        for (var end = _puts.Count + (seconds * PutsPerSecond); _puts.Count < end; await pace.WaitForNextTickAsync())
+        {
+            _chance.NextBytes(value);
+            BinaryPrimitives.WriteInt32BigEndian(value, _puts.Count);
+            try
+            {
+                var answer = await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"/pods/{_puts.Count % Keys}"), Value = ByteString.CopyFrom(value) });
+                _puts.Add((new Revision(answer.Header.Revision), DateTime.UtcNow));
+            }
+            catch (GrpcException failed) when (failed.Code == StatusCode.Unavailable)
+            {
+                output.WriteLine(failed.Message);
+            }
+        }
+    }
+
+    private async Task<(ServerProcess Leader, StatusResponse Status)> LeaderAsync()
+    {
+        foreach (var member in _members)
+        {
+            using var client = new KvClient(ArchivingMember.OptionsFor(member));
+            if (await client.Maintenance.StatusAsync() is var status && status.Leader == status.Header.MemberId)
+                return (member, status);
+        }
+
+        throw new InvalidOperationException("no member leads");
+    }
+
+    private async Task<string> UntilArchivedAsync()
+    {
+        using var leader = new KvClient(ArchivingMember.OptionsFor((await LeaderAsync()).Leader));
+        return (await Until.ArchivedAsync(leader)).History;
+    }
+}

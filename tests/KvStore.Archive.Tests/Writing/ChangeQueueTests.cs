@@ -1,0 +1,161 @@
+using Google.Protobuf;
+using KvStore.Node.Tests;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Changes wait on the members' disks, and keep their times (ADR 0070). The ring has 64 KiB.</summary>
+public sealed class ChangeQueueTests
+{
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    [InlineData(3, true)]
+    public void Outage_WithCrashesOfAllMembers_LeavesNoGap_AndEachChangeItsTime(int members, bool losesPower)
+    {
+        var archive = new ArchivedCluster(members).UntilArchived();
+        archive.IsStoreDown = true;
+        var states = new List<(Primitives.Revision Revision, DateTime Time, string State)>();
+        for (var round = 0; round < 2; round++)
+        {
+            // The store is flushed after 30 s, so each start finds some changes in the queue and applies the others again.
+            states.AddRange(archive.Write(40, valueBytes: 1000));
+            foreach (var member in archive.Cluster.Members)
+            {
+                member.StoreOptions.LosesAllAtRisk = true;
+                (losesPower ? () => member.LosePower() : (Action)member.Kill)();
+            }
+
+            archive.Run(20);
+            foreach (var member in archive.Cluster.Members)
+                archive.Start(member);
+        }
+
+        archive.IsStoreDown = false;
+        archive.Run(10);
+
+        archive.ShouldBeWholeAndCurrent();
+        foreach (var (_, time, state) in states.Where(static (_, i) => i % 9 == 0))
+            archive.Restore(new ArchiveMoment.AtTime(time)).Should().Be(state);
+    }
+
+    [Fact]
+    public void ChangeLargerThanTheRing_LeavesNoGap()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        for (var i = 0; i < 300; i++)
+            archive.Put($"{i:d1000}");
+        archive.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("0"), RangeEnd = ByteString.CopyFromUtf8("1") });
+        archive.Put();
+
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+        archive.Run(12);
+        archive.Cluster.Members.Should().OnlyContain(member => QueuedBytes(member) <= ArchivedCluster.Usual.QueueBytes, "archived changes go");
+    }
+
+    [Fact]
+    public void Queue_TakesHalfOfTheSpareSpace_SaysHowLongThatLasts_AndGivesItBack()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        var member = archive.Leader;
+        member.Disk.CapacityBytes = member.Disk.UsedBytes + 4_000_000;
+        archive.IsStoreDown = true;
+        archive.Write(40, valueBytes: 1000);
+
+        // About 1.6 MB are left, at 4.4 kB a second.
+        archive.Health(member).TimeLeft.TotalSeconds.Should().BeInRange(250, 450);
+        QueuedBytes(member).Should().BeGreaterThan(160_000);
+
+        member.Disk.CapacityBytes = member.Disk.UsedBytes + 20_000;
+        archive.Run(2);
+        QueuedBytes(member).Should().BeInRange(1, 30_000);
+        archive.IsStoreDown = false;
+        archive.UntilArchived().Restore().Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void FullFiles_LetTheChangesThatWaitInTheRingFollow()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueFileBytesMax = 10_000 }).UntilArchived();
+        archive.IsStoreDown = true;
+        archive.Write(12, valueBytes: 1000);
+        archive.IsStoreDown = false;
+
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void HealthyArchive_CostsNoSyncOfTheQueue()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        archive.Run(6);
+        var syncs = 0;
+        foreach (var member in archive.Cluster.Members)
+        {
+            member.Disk.Faults = (call, path) =>
+            {
+                syncs += call == Simulation.DiskCall.Sync && path.Contains("archive-queue", StringComparison.Ordinal) ? 1 : 0;
+                return Simulation.DiskFault.None;
+            };
+        }
+
+        archive.Write(20);
+        syncs.Should().Be(0);
+        archive.IsStoreDown = true;
+        archive.Write(2);
+        syncs.Should().BePositive();
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(500)]
+    public void DamagedQueue_LeavesAGap_AndNoWrongState(int offset)
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        var member = archive.Leader;
+        archive.IsStoreDown = true;
+        archive.Write(20, valueBytes: 1000);
+        member.Disk.FlipBit($"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[2]}", offset, 1);
+        archive.IsStoreDown = false;
+        archive.Run(5);
+
+        archive.Health(member).Gaps.Should().Be(1);
+        archive.Restore().Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void LeaderThatLacksChanges_LetsAFollowerWriteThem()
+    {
+        var archive = new ArchivedCluster(3).UntilArchived();
+        var leader = archive.Leader;
+        archive.IsStoreDown = true;
+        archive.Write(20, valueBytes: 1000);
+        leader.Disk.Delete($"{ArchivedCluster.QueueOf(leader)}/{leader.Disk.List(ArchivedCluster.QueueOf(leader))[2]}");
+        archive.IsStoreDown = false;
+        archive.Write(30);
+
+        archive.Cluster.Members.Where(member => archive.Health(member).IsWriter).Should().Equal(leader);
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void ChangeThatItsLeaderDidNotDate_HidesTheTimesBeforeIt_ButNoRevision()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        var (revision, time, state) = archive.Write(1)[^1];
+        archive.Of(archive.Leader).DatesCommands = false;
+        var undated = archive.Write(0.25)[0];
+        archive.Of(archive.Leader).DatesCommands = true;
+        archive.Put();
+        archive.UntilArchived();
+
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(time))).Should().Throw<ArchiveException>().WithMessage("the archive does not know the state at *");
+        archive.Restore(new ArchiveMoment.AtRevision(revision)).Should().Be(state);
+        archive.Restore(new ArchiveMoment.AtTime(undated.Time)).Should().Be(undated.State);
+    }
+
+    private static long QueuedBytes(TestMember member) =>
+        member.Disk.List(ArchivedCluster.QueueOf(member)).Sum(name => member.Disk.ReadAll($"{ArchivedCluster.QueueOf(member)}/{name}").Length);
+}

@@ -1,0 +1,121 @@
+using KvStore.Archive.Stores;
+using KvStore.Platform;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>Stores that are full, keep their objects, or are far away.</summary>
+public sealed class FullStoreTests
+{
+    [Fact]
+    public void BaseThatDoesNotFit_GivesItsSpaceBack_AndIsTriedLessAndLess()
+    {
+        var archive = new ArchivedCluster(1, keys: ArchivedCluster.KeysOf('1')).UntilArchived();
+        Fill(archive, 40);
+        var parts = archive.UntilArchived().Store.Names("/parts/");
+        archive.Store.CapacityBytes = archive.Store.UsedBytes + 25_000;
+        archive.Keys = ArchivedCluster.KeysOf('2', '1');
+        archive.Run(2);
+        Fill(archive, 15);
+        archive.Run(1);
+
+        archive.ShouldBeWholeAndCurrent();
+        archive.Store.Names("/parts/").Should().Equal(parts);
+        archive.Run(2400);
+        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.Failures == 4 && health.Problem!.StartsWith("the store has no room"));
+
+        archive.Store.CapacityBytes = long.MaxValue;
+        archive.Run(2700);
+        archive.Restore(keys: ArchivedCluster.KeysOf('2')).Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void MergeThatDoesNotFit_GivesItsSpaceBack()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        Fill(archive, 40);
+        archive.UntilArchived().Store.CapacityBytes = archive.Store.UsedBytes + 20_000;
+        archive.Run(310);
+
+        archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.Merged);
+        archive.Store.Names("/merged/").Should().BeEmpty();
+        Fill(archive, 10);
+        archive.Run(1);
+        archive.ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void OldObjects_AreRemoved_WhileNoBaseFits()
+    {
+        var options = ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(60), BaseInterval = TimeSpan.FromSeconds(10) };
+        var archive = new ArchivedCluster(1, options).UntilArchived();
+        Fill(archive, 40);
+        archive.Write(25);
+        var bases = archive.Store.Names("/bases/");
+        archive.Store.CapacityBytes = 0;
+        archive.Write(100);
+
+        bases.Should().HaveCountGreaterThan(2);
+        archive.Store.Names("/bases/").Should().Equal(bases[^1]);
+    }
+
+    [Fact]
+    public void RefusedDeletions_AreNoFailure_AndAreMadeUpFor()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(5) }).UntilArchived();
+        archive.Store.RefusesDeletions = true;
+        archive.Write(30);
+
+        archive.UntilArchived().Health(archive.Leader).Failures.Should().Be(0);
+        archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.DeletionRefused);
+        archive.ShouldBeWholeAndCurrent();
+
+        archive.Store.RefusesDeletions = false;
+        archive.Run(30);
+        archive.Store.Names("/bases/").Should().ContainSingle();
+    }
+
+    [Fact]
+    public void Upkeep_ReadsAndDeletesInGroups()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Write(640);
+
+        archive.Store.Objects.Should().NotContainKey(ArchiveNames.OfSegment(archive.History, 500));
+        archive.GroupSizes.Average().Should().BeGreaterThan(15);
+    }
+
+    [Fact]
+    public void CallsOfAGroup_RunAtOnce()
+    {
+        using var all = new Barrier(3);
+        using var store = new ParallelStore(new MeetingStore(all));
+
+        store.ReadAll(["a", "bb", "ccc"]).Select(static content => content!.Length).Should().Equal(1, 2, 3);
+        Invoking(() => store.DeleteAll(["a", "bb", "ccc"])).Should().Throw<StorageException>();
+    }
+
+    /// <summary>With a kilobyte that does not compress in each key.</summary>
+    private static void Fill(ArchivedCluster archive, int keys)
+    {
+        var chance = new Random(keys);
+        for (var i = 0; i < keys; i++)
+        {
+            archive.Put($"{keys}/{i}", string.Concat(Enumerable.Range(0, 1200).Select(_ => (char)chance.Next(33, 127))));
+            archive.Run(0.25);
+        }
+    }
+
+    /// <summary>A call returns only when all of its group have begun.</summary>
+    private sealed class MeetingStore(Barrier all) : IArchiveStore
+    {
+        public byte[]? Read(string name) => all.SignalAndWait(TimeSpan.FromMinutes(1)) ? new byte[name.Length] : throw new TimeoutException();
+
+        public void Delete(string name) => throw new StorageException($"{Read(name)} is locked");
+
+        public bool TryCreate(string name, ReadOnlyMemory<byte> content) => throw new NotSupportedException();
+
+        public IReadOnlyList<ListedObject> List(string folder, string after) => throw new NotSupportedException();
+
+        public IReadOnlyList<string> ListFolders() => throw new NotSupportedException();
+    }
+}
