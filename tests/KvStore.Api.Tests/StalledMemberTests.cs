@@ -56,6 +56,8 @@ public sealed class StalledMemberTests
             (() => host.Member.Stall = null, ServingStatus.Serving),
             (() => host.Member.Stall = _log, ServingStatus.NotServing),
             (() => host.Member.Stall = _log with { HasSoundPeer = false }, ServingStatus.Serving),
+            (() => host.Member.Stall = _log, ServingStatus.NotServing),
+            (() => host.Member.Stall = _log with { Kind = StallKind.Commit }, ServingStatus.Serving),
             (() => host.Member.Status = sound with { Leader = MemberId.None, Role = NodeRole.Follower }, ServingStatus.NotServing),
         ];
         foreach (var (change, status) in steps)

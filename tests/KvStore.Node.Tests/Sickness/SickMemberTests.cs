@@ -122,6 +122,7 @@ public sealed class SickMemberTests
     [InlineData(1, "log")]
     [InlineData(3, "log")]
     [InlineData(3, "apply")]
+    [InlineData(3, "watch")]
     public void AllDisksHang_NoMemberSendsClientsAway_UntilAnotherIsSound(int count, string lane)
     {
         var cluster = TestCluster.Found(count, seed: 1);

@@ -59,10 +59,41 @@ public sealed class RecoveryTests : IDisposable
         string[] configure = ["member", "configure", "--config-dir", settings, "ETCD_FORCE_NEW_CLUSTER=true"];
 
         (await CtlAsync([.. configure, "--dry-run"])).Output.Should().StartWith("would change: ");
-        (await CtlAsync(configure)).Output.Should().StartWith("changed: ");
+        (await CtlAsync(configure)).Should().Match<ProcessResult>(static armed => armed.Output.StartsWith("changed: ") && armed.Errors.Contains("removes all other members"));
         (await CtlAsync(configure)).Output.Should().StartWith("unchanged: ");
         await StartAsync(forced);
         (await NamesAsync(forced)).Should().Be("m1");
+    }
+
+    [Fact]
+    public async Task ForgottenFlag_DoesNotSplitARestoredCluster()
+    {
+        await StartAsync(_members);
+        await UntilPutAsync(_members[0], "saved");
+        await UntilSucceedsAsync(_members[0], "snapshot", "save", _folder.Combine("saved.db"));
+        await KillAsync(_members);
+        foreach (var member in _members)
+        {
+            Directory.Delete(DirectoryOf(member), recursive: true);
+            string[] flags = ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"];
+            var restored = await CtlAsync(["snapshot", "restore", _folder.Combine("saved.db"), .. flags.SelectMany(flag => member.Arguments.SkipWhile(word => word != flag).Take(2))]);
+            restored.ExitCode.Should().Be(0, restored.Errors);
+        }
+
+        var started = await StartAsync([_members[0].With("--force-new-cluster"), .. _members[1..]]);
+        (await NamesAsync(started[0])).Should().Be("m1 m2 m3");
+    }
+
+    [Fact]
+    public async Task DamagedLog_IsRefusedWithAWayOut_ByTheStartAndByRecover()
+    {
+        await KillAsync(await StartAsync(_members));
+        var member = _members[0];
+        await ShellAsync($"for log in {DirectoryOf(member)}/member/wal/*.wal; do printf damage | dd of=$log bs=1 seek=20 conv=notrunc; done");
+
+        await StartAsync([member], "the member cannot start");
+        member.Process.Errors.Should().Contain("If the other members have no majority");
+        (await RecoverAsync(member)).Errors.Should().Contain("recover another member, or restore a backup").And.NotContain("recovering");
     }
 
     [Fact]
@@ -103,6 +134,7 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync(newest);
         var (value, revision) = await GetAsync(newest);
         (value, await NamesAsync(newest)).Should().Be(("acknowledged", "m3"));
+        await _members[1].UntilLoggedAsync("permanently removed from the cluster");
         revision.Should().BeGreaterThan(seen + 1_000_000_000);
         (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"])).Errors.Should().Contain("has been compacted");
     }

@@ -15,7 +15,7 @@ public sealed class ClusterTests : IDisposable
     public ClusterTests()
     {
         var batch = new StoreBatch();
-        MemberTable.Found(batch, new ClusterId(99), [new Member { Id = new MemberId(1), Name = "m1", PeerUrls = ["http://b", "http://a"] }]);
+        MemberTable.Found(batch, new ClusterId(99), [new Member { Id = new MemberId(1), Name = "m1", PeerUrls = ["http://b", "http://a"] }], removed: []);
         _machine.Store.Write(batch);
         _machine.Restart();
     }

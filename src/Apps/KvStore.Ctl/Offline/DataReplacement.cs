@@ -32,12 +32,22 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     private readonly string _work = live.DataDirectory + "/restoring";
     private readonly bool _hasOwnLog = live.WalDirectory != live.MemberDirectory + "/wal";
 
+    /// <summary>The member's own data is the source, so no refusal may advise to move it away.</summary>
+    public bool IsRecovery { get; init; }
+
     private NodeOptions Staged => _hasOwnLog ? new() { DataDirectory = _work, WalDirectory = live.WalDirectory + ".restoring" } : new() { DataDirectory = _work };
 
     /// <summary>As the mark has it. Empty for a log in member/.</summary>
     private string Log => _hasOwnLog ? Uri.EscapeDataString(live.WalDirectory) : "";
 
-    private string MoveAway => $"move {live.MemberDirectory} away, and run this again";
+    private string MoveAway => IsRecovery ? "recover another member, or restore a backup" : $"move {live.MemberDirectory} away, and run this again";
+
+    private string Act => IsRecovery ? "member recover" : "--replace";
+
+    /// <summary>For directories that cannot be exchanged.</summary>
+    private string InPlace => IsRecovery
+        ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
+        : "move the old data away, and restore without --replace";
 
     /// <param name="plan">The new cluster.</param>
     /// <param name="source">Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new data in any case.</param>
@@ -87,18 +97,25 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (!Outcome.IsDryRun(call))
             RemoveStaged();
         CheckLog();
-        return work((plan, revision, fill) => Outcome.IsDryRun(call) ? Outcome.Changed(Described(plan, revision)) : Done(plan, Replace(plan, last, store =>
+        return work((plan, revision, fill) =>
         {
-            fill(store);
-            return new RestoredData(revision, Source: null);
-        })));
+            // A dry run refuses only now, because it must show the data of every member.
+            CheckPlaces();
+            CheckExchange(WorkingCopy.PlaceIn(live));
+            return Outcome.IsDryRun(call) ? Outcome.Changed(Described(plan, revision)) : Done(plan, Replace(plan, last, store =>
+            {
+                fill(store);
+                return new RestoredData(revision, Source: null);
+            }));
+        });
     }
 
     private DirectoryLock? Begin()
     {
         if (!OperatingSystem.IsLinux())
             throw new CtlException(ExitCode.BadFeature, "a member's data can be replaced only on Linux");
-        CheckPlaces();
+        if (!IsRecovery)
+            CheckPlaces();
         return Directory.Exists(live.DataDirectory) ? DirectoryLock.Take(live.DataDirectory) : null;
     }
 
@@ -113,14 +130,19 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     {
         static bool IsIn(string inner, string outer) => (inner + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
 
-        const string Remedy = "move the old data away, and restore without --replace";
         if (_hasOwnLog && (IsIn(live.WalDirectory, live.MemberDirectory) || IsIn(live.WalDirectory, _work) || IsIn(live.DataDirectory, live.WalDirectory)))
-            throw Outcome.Refusal($"--replace cannot exchange a log in {live.WalDirectory}; {Remedy}");
+            throw Outcome.Refusal($"{Act} cannot exchange a log in {live.WalDirectory}; {InPlace}");
         foreach (var path in new[] { live.MemberDirectory, live.WalDirectory, _work, Staged.MemberDirectory, Staged.WalDirectory })
         {
             if (FileNames.Obstacle(path) is { } obstacle)
-                throw Outcome.Refusal($"--replace must rename {path}, but it is {obstacle}; give the member a plain directory, or {Remedy}");
+                throw Outcome.Refusal($"{Act} must rename {path}, but it is {obstacle}; give the member a plain directory, or {InPlace}");
         }
+    }
+
+    private void CheckExchange(string scratch)
+    {
+        if (Path.Exists(live.MemberDirectory) && !FileNames.CanExchangeIn(scratch))
+            throw Outcome.Refusal($"the file system of {live.DataDirectory} cannot exchange two directories; {(IsRecovery ? InPlace : MoveAway)}");
     }
 
     /// <summary>A log that stayed in another place would be applied to the new store.</summary>
@@ -175,8 +197,7 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     {
         var owner = CreateDataDirectory();
         _files.CreateDirectory(_work);
-        if (Path.Exists(live.MemberDirectory) && !FileNames.CanExchangeIn(_work))
-            throw Outcome.Refusal($"the file system of {live.DataDirectory} cannot exchange two directories; {MoveAway}");
+        CheckExchange(_work);
         RestoredData data = default;
         SnapshotRestore.Run(_files, new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, store => (data = Above(last, fill(store))).Revision, plan, Staged);
         var mark = new Mark(data.Source is null ? "" : WithMember(plan, data.Source), data.Revision, FreeName(), Log);

@@ -13,7 +13,7 @@ internal sealed class WorkingCopy : IDisposable
 
     public WorkingCopy(NodeOptions member)
     {
-        Directories = new NodeOptions { DataDirectory = member.DataDirectory + "/recovering" };
+        Directories = new NodeOptions { DataDirectory = PlaceIn(member) };
         // A run that was killed may have left one.
         Dispose();
         try
@@ -29,6 +29,8 @@ internal sealed class WorkingCopy : IDisposable
     }
 
     public NodeOptions Directories { get; }
+
+    public static string PlaceIn(NodeOptions member) => member.DataDirectory + "/recovering";
 
     public void Dispose() => _files.DeleteDirectory(Directories.DataDirectory);
 

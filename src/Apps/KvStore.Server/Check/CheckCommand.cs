@@ -66,7 +66,7 @@ internal static class CheckCommand
         if (options.QuotaBytes is > 0 and < QuotaBytesMin and var quota)
             report.Warn(FormattableString.Invariant($"--quota-backend-bytes: {quota} bytes are full almost at once; write the size with a unit, such as 8GiB"));
         if (options.Maintenance.ForcesNewCluster)
-            report.Try(() => report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMark.Ignored : "--force-new-cluster: the next start removes all other members"));
+            report.Try(() => report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMark.Ignored : Node.ForceMark.Acts));
         if (!hasData && !options.JoinsExistingCluster && options.InitialCluster.Count is > 0 and var count && count % 2 == 0)
             report.Warn(FormattableString.Invariant($"--initial-cluster: {count} members survive no more failures than {count - 1}; use an odd number"));
 

@@ -42,7 +42,7 @@ internal static class MemberProcess
         }
         catch (Exception exception) when (exception is StartException or StorageException or IOException or UnauthorizedAccessException)
         {
-            Refuse(options, logger, exception.Message);
+            Refuse(options, logger, exception is StorageException { Failure: StorageFailure.Corrupt } ? Node.Remedies.AddedTo(exception.Message) : exception.Message);
             return ExitFailure;
         }
         catch (Exception exception) when (exception.GetBaseException() is OutOfMemoryException)

@@ -49,6 +49,9 @@ public sealed record BootstrapPlan
 
     public required bool IsFounder { get; init; }
 
+    /// <summary>For a restore that keeps the cluster's ID: its former members, which stop when they hear that they were removed.</summary>
+    public IReadOnlyCollection<MemberId> Removed { get; init; } = [];
+
     public bool IsRestart => Self.IsNone;
 }
 

@@ -34,6 +34,9 @@ public sealed class RecoveredData : IDisposable
 
     public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
 
+    /// <summary>The cluster of this member alone. It keeps the IDs, so that a former member that returns is told of its removal.</summary>
+    public BootstrapPlan Plan => BootstrapPlan.Found(Cluster, Self.Id, [Self]) with { Removed = _restored.Applier.Cluster.Members.Removed };
+
     public IOrderedStore Store => _restored.Store.Store;
 
     /// <summary>True if a restore or a recovery has made this a cluster of one, and the member has not run since.</summary>

@@ -58,6 +58,9 @@ public static class SnapshotRestore
             FoundCluster(store, founding, index);
         }
 
+        // A flag that is left from an earlier disaster would split the restored cluster.
+        if (founding.Members.Count > 1)
+            new ForceMark(files, options).Spend();
         catalog.Adopt(path);
         return revision;
     }
@@ -76,7 +79,7 @@ public static class SnapshotRestore
         var members = new List<Member>(founding.Members.Count);
         foreach (var founder in founding.Members)
             members.Add(new Member { Id = founder.Id, Name = founder.Name, PeerUrls = founder.PeerUrls });
-        MemberTable.Found(batch, founding.Cluster, members);
+        MemberTable.Found(batch, founding.Cluster, members, founding.Removed);
         MetaRecords.PutConsistent(batch, index, FoundingLog.Term);
         store.Write(batch);
         store.Flush();

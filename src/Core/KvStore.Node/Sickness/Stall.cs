@@ -14,8 +14,9 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     /// <summary>
     /// True if clients would be better served by another member. Otherwise they would only add to the load, as Kubernetes does by listing
     /// everything again. A member whose Consensus lane stands still knows nothing of the others, and is as good as one without a leader.
+    /// Without commits, no member is better.
     /// </summary>
-    public bool SendsClientsAway => HasSoundPeer || Kind == StallKind.Consensus;
+    public bool SendsClientsAway => Kind == StallKind.Consensus || (HasSoundPeer && Kind != StallKind.Commit);
 
     /// <summary>The name of the kind in metrics and in the log.</summary>
     public string Part => Kind switch

@@ -74,7 +74,8 @@ internal sealed class Vitals
         Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
         Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
         var (fitness, stall) = (JudgeFitness(), FirstStall());
-        var worst = stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts ? Fitness.Slow : Fitness.Fit;
+        // A member whose stall makes it only slow must not take the others for better if they are the same.
+        var worst = fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts ? Fitness.Slow : Fitness.Fit;
         // Disks that stalled together do not return in the same tick, so another member must have been sound for a while.
         _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
@@ -84,13 +85,13 @@ internal sealed class Vitals
 
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
 
-    /// <summary>A stalled Watch lane harms only this member's own clients. That is a reason not to be chosen, but none for an election.</summary>
+    /// <summary>A stalled Watch lane or a backlog harms only this member's own clients. That is a reason not to be chosen, but none for an election.</summary>
     private Fitness JudgeFitness()
     {
         var (log, apply) = (Timer(StallKind.Log), Timer(StallKind.Apply));
         if (log.Stalled is not null || apply.Stalled is not null)
             return Fitness.Sick;
-        return log.IsSlow || apply.IsSlow || Timer(StallKind.Watch).Stalled is not null ? Fitness.Slow : Fitness.Fit;
+        return log.IsSlow || apply.IsSlow || (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null ? Fitness.Slow : Fitness.Fit;
     }
 
     private Stall? FirstStall()

@@ -30,10 +30,10 @@ public sealed class MemberTable
     public static MemberTable Load(IOrderedStore store) => ClusterRecords.LoadMembers(store);
 
     /// <summary>Writes the first members and the cluster id to a store without members, to start a cluster (C4, C11).</summary>
-    public static void Found(StoreBatch batch, ClusterId cluster, IReadOnlyList<Member> members)
+    public static void Found(StoreBatch batch, ClusterId cluster, IReadOnlyList<Member> members, IReadOnlyCollection<MemberId> removed)
     {
         ClusterRecords.PutClusterId(batch, cluster);
-        ClusterRecords.PutChanges(batch, Empty, new MemberTable(members, []));
+        ClusterRecords.PutChanges(batch, Empty, new MemberTable(members, [.. removed]));
     }
 
     /// <summary>Writes the current and the removed members to a store without members.</summary>

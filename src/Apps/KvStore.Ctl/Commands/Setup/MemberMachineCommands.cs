@@ -117,9 +117,21 @@ internal static class MemberMachineCommands
             directory.Change(settings, new Dictionary<string, string>());
         else if (!Outcome.IsDryRun(call))
             directory.WriteSettings(settings, keptAs: directory.SettingsPath + ".undone");
-        if (arms && !Outcome.IsDryRun(call))
-            mark.Arm();
+        if (arms)
+            Arm(call, mark, after.Directories);
         return Outcome.Changed($"{directory.SettingsPath}; the member reads it at its next start");
+    }
+
+    [SupportedOSPlatform("linux")]
+    private static void Arm(Invocation call, ForceMark mark, NodeOptions member)
+    {
+        call.Errors.Write($"warning: {ForceMark.Acts}\n");
+        if (Outcome.IsDryRun(call))
+            return;
+        mark.Arm();
+        // `kvstore check` refuses a file that the member cannot write.
+        if (Environment.IsPrivilegedProcess && mark.Armed is { } armed)
+            FileOwner.Of(member.MemberDirectory).Give(armed);
     }
 
     private static List<(string Name, string? Value)> Changes(Invocation call)

@@ -9,8 +9,7 @@ using KvStore.RocksDb;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Makes a stopped member a cluster of one after its majority is lost. It is a restore whose source is the member's own data. So the new cluster
-/// has IDs of its own, and no former member can join it by mistake.
+/// Makes a stopped member a cluster of one after its majority is lost. It is a restore whose source is the member's own data.
 /// </summary>
 internal static class MemberRecoverCommand
 {
@@ -28,7 +27,7 @@ internal static class MemberRecoverCommand
         var (bump, given, files) = (GivenBump(call.Line), Directories(call), new OsFileSystem());
         if (!Directory.Exists(given.MemberDirectory))
             throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
-        return new DataReplacement(call, given).RunOnOwnData(replace =>
+        return new DataReplacement(call, given) { IsRecovery = true }.RunOnOwnData(replace =>
         {
             if (TakeoverFiles.Find(files, given) == DirectoryOwner.Etcd)
                 throw Outcome.Refusal($"{given.DataDirectory} has the data of etcd; to continue with it alone, start kvstore once with --force-new-cluster");
@@ -41,8 +40,7 @@ internal static class MemberRecoverCommand
             if (data.IsUnusedRestore)
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
-            var plan = BootstrapPlan.Found([(data.Self.Name, data.Self.PeerUrls)], $"{data.Cluster} recovered at {data.Last.Index}", data.Self.Name);
-            return replace(plan, revision, store =>
+            return replace(data.Plan, revision, store =>
             {
                 data.Fill(store, revision, call.Stopping.ThrowIfCancellationRequested);
                 ArchiveRestore.MarkAsContinued(store, data.Store, data.Revision);
@@ -89,7 +87,8 @@ internal static class MemberRecoverCommand
         }
         catch (StorageException failed)
         {
-            throw Outcome.Refusal(failed.Message
+            var message = failed.Failure == StorageFailure.Corrupt ? Remedies.AddedTo(failed.Message) : failed.Message;
+            throw Outcome.Refusal(message
                 .Replace(copy.Directories.WalDirectory, own.WalDirectory, StringComparison.Ordinal)
                 .Replace(copy.Directories.StoreDirectory, own.StoreDirectory, StringComparison.Ordinal)
                 .Replace(Remedies.Rejoin, "recover another member, or restore a backup", StringComparison.Ordinal));
@@ -110,7 +109,8 @@ internal static class MemberRecoverCommand
         var text = $"member:        {data.Self.Name} ({data.Self.Id}) of cluster {data.Cluster}, at {string.Join(',', data.Self.PeerUrls)}\n"
             + $"other members: {(others.Count > 0 ? string.Join(", ", others) : "none")}\n"
             + $"last entry:    term {data.Last.Term}, index {data.Last.Index}\n"
-            + $"revision:      {data.Revision}\n";
+            + $"revision:      {data.Revision}\n"
+            + (others.Count > 1 ? "warning: the other members must not start again with their old data or settings, or they could form a second cluster\n" : "");
         return StateMachine.AlarmTable.Names(data.Alarms, data.Self.Id)
             ? text + "warning: the alarm CORRUPT names this member, so its data may be wrong; prefer another member or a backup\n"
             : text;
