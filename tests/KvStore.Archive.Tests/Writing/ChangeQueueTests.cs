@@ -126,13 +126,30 @@ public sealed class ChangeQueueTests
     }
 
     [Fact]
-    public void LeaderThatLacksChanges_LetsAFollowerWriteThem()
+    public void ReadErrorThatPasses_AndADeletedDirectory_CostNoLaterChange()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        var member = archive.Leader;
+        member.Disk.Faults = static (call, path) =>
+            call == Simulation.DiskCall.Read && path.Contains("archive-queue", StringComparison.Ordinal) ? Simulation.DiskFault.FailIo : Simulation.DiskFault.None;
+        archive.Write(2);
+        member.Disk.Faults = static (_, _) => Simulation.DiskFault.None;
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+
+        member.Disk.DeleteDirectory(ArchivedCluster.QueueOf(member));
+        archive.Write(10, valueBytes: 1000);
+        archive.UntilArchived().Restore().Should().Be(archive.State);
+    }
+
+    [Fact]
+    public void MembersThatEachLackOtherChanges_LeaveNoGapTogether()
     {
         var archive = new ArchivedCluster(3).UntilArchived();
         var leader = archive.Leader;
         archive.IsStoreDown = true;
         archive.Write(20, valueBytes: 1000);
-        leader.Disk.Delete($"{ArchivedCluster.QueueOf(leader)}/{leader.Disk.List(ArchivedCluster.QueueOf(leader))[2]}");
+        foreach (var member in archive.Cluster.Members)
+            member.Disk.Delete($"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[member == leader ? 1 : 4]}");
         archive.IsStoreDown = false;
         archive.Write(30);
 

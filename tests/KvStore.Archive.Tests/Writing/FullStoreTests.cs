@@ -21,7 +21,7 @@ public sealed class FullStoreTests
         archive.ShouldBeWholeAndCurrent();
         archive.Store.Names("/parts/").Should().Equal(parts);
         archive.Run(2400);
-        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.Failures == 4 && health.Problem!.StartsWith("the store has no room"));
+        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.Failures < 10 && health.Problem!.StartsWith("the store has no room for a new base"));
 
         archive.Store.CapacityBytes = long.MaxValue;
         archive.Run(2700);
@@ -38,8 +38,12 @@ public sealed class FullStoreTests
 
         archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.Merged);
         archive.Store.Names("/merged/").Should().BeEmpty();
-        Fill(archive, 10);
+        Fill(archive, 5);
         archive.Run(1);
+        archive.ShouldBeWholeAndCurrent();
+
+        archive.Run(2 * 3600);
+        archive.Store.Names("/changes/").Should().ContainSingle("it merges in portions");
         archive.ShouldBeWholeAndCurrent();
     }
 
@@ -52,6 +56,9 @@ public sealed class FullStoreTests
         archive.Write(25);
         var bases = archive.Store.Names("/bases/");
         archive.Store.CapacityBytes = 0;
+        var member = archive.Leader;
+        member.Kill();
+        archive.Start(member);
         archive.Write(100);
 
         bases.Should().HaveCountGreaterThan(2);
@@ -68,10 +75,15 @@ public sealed class FullStoreTests
         archive.UntilArchived().Health(archive.Leader).Failures.Should().Be(0);
         archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.DeletionRefused);
         archive.ShouldBeWholeAndCurrent();
+        var listed = archive.Store.ListedSegments;
+        archive.Run(2.5);
+        (archive.Store.ListedSegments - listed).Should().BeLessThan(archive.Store.Names("/changes/").Count, "a round has two listings");
 
         archive.Store.RefusesDeletions = false;
+        archive.Write(1);
         archive.Run(30);
         archive.Store.Names("/bases/").Should().ContainSingle();
+        archive.Store.Names("/changes/").Should().ContainSingle();
     }
 
     [Fact]

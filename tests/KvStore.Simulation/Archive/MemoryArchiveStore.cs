@@ -21,6 +21,8 @@ public sealed class MemoryArchiveStore : IArchiveStore
 
     public int Listings { get; private set; }
 
+    public int ListedSegments { get; private set; }
+
     public MemoryArchiveStore Copy() => new() { Objects = new(Objects, StringComparer.Ordinal) };
 
     public List<string> Names(string part) => [.. Objects.Keys.Where(name => name.Contains(part, StringComparison.Ordinal))];
@@ -28,10 +30,10 @@ public sealed class MemoryArchiveStore : IArchiveStore
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         Writes++;
-        if (IsConditional && Objects.ContainsKey(name))
-            return false;
         if (CapacityBytes != long.MaxValue && UsedBytes + content.Length > CapacityBytes)
             throw new StorageException(StorageFailure.NoSpace, "the store is full");
+        if (IsConditional && Objects.ContainsKey(name))
+            return false;
         Objects[name] = content.ToArray();
         return true;
     }
@@ -41,12 +43,14 @@ public sealed class MemoryArchiveStore : IArchiveStore
     public IReadOnlyList<ListedObject> List(string folder, string after)
     {
         Listings++;
-        return
+        List<ListedObject> listed =
         [
             .. from pair in Objects
                where pair.Key.StartsWith(folder + "/", StringComparison.Ordinal) && string.CompareOrdinal(pair.Key, after) > 0
                select new ListedObject(pair.Key, pair.Value.Length),
         ];
+        ListedSegments += folder.EndsWith("/changes", StringComparison.Ordinal) ? listed.Count : 0;
+        return listed;
     }
 
     public IReadOnlyList<string> ListFolders() => [.. Objects.Keys.Select(static name => name.Split('/')[0]).Distinct()];

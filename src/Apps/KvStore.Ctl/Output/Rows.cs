@@ -80,7 +80,7 @@ internal static class Rows
         $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
         + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")
         + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'))
-        + (archive.Problem.Length == 0 || archive.QueueBytes == 0 ? "" : $"; room on disk for {GoNumbers.Duration(TimeSpan.FromSeconds(archive.QueueSecondsLeft))} more");
+        + ((archive.Problem.Length == 0 && archive.LagMs < 30_000) || archive.QueueBytes == 0 ? "" : $"; room on disk for {GoNumbers.Duration(TimeSpan.FromSeconds(archive.QueueSecondsLeft))} more");
 
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 

@@ -70,6 +70,9 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         }
     }
 
+    /// <summary>Gives back the memory of an unusually large result.</summary>
+    public void ForgetResult() => _result.Clear(keptBytesMax);
+
     public void Dispose()
     {
         _compressor?.Dispose();

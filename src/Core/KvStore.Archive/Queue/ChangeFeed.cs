@@ -42,8 +42,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     private HistoryNote? _storedPlace;
     private volatile FeedHead _head = FeedHead.None;
     private volatile bool _hasQueueThread;
-    private volatile bool _isBehind;
-    private long _storeFileBytes;
+    private volatile QueueNeeds _needs = new() { StoreFileBytes = static () => 0 };
     private volatile Opening _opened = new(new ArchiveLineage(0, 0, Revision.Zero), Revision.Zero);
 
     /// <summary>The ID of the cluster's history. Nothing is archived while it is zero. Any thread.</summary>
@@ -95,8 +94,9 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         _head = new FeedHead(_last, applied, _terms);
         if (_hasQueueThread)
             return;
-        _storeFileBytes = store.Sizes.TotalBytes;
-        AskForStep();
+        var storeFileBytes = store.Sizes.TotalBytes;
+        _needs = new QueueNeeds { StoreFileBytes = () => storeFileBytes };
+        StepQueueHere();
     }
 
     public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
@@ -121,14 +121,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         var change = command.Micros > 0
             ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
             : new QueuedChange(_last, point, NowMicros, _results.WrittenCount, ChangeTraits.IsDatedLate);
-        if (isWhole)
-            Queue.Ring.TryAdd(change, _results.WrittenSpan);
-        else if (Queue.Ring.HasRoomFor(QueuedChange.HeadBytes) && LargeChange.TryWrite(directory, change, _results, rows, Queue.RoomBytes) is { } large)
-            Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
+        Enqueue(change, isWhole, rows);
         _last = point;
-        // While the archive is behind, a kill must not find a change in the flushed store that is not in the files.
-        if (_isBehind || Queue.Ring.UsedBytes > options.QueueBytes / 8)
-            AskForStep();
     }
 
     public void BeforeCommit(StoreBatch batch, LogIndex applied)
@@ -156,7 +150,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     /// <summary>The queue's thread only.</summary>
     internal void StepQueue(QueueNeeds needs)
     {
-        (_hasQueueThread, _isBehind) = (true, needs.IsBehind);
+        (_hasQueueThread, _needs) = (true, needs);
         Queue.Step(_head, needs);
     }
 
@@ -173,14 +167,21 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     /// <summary>True if a member has asked for the cluster's branch since the last call. Any thread.</summary>
     internal bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);
 
-    /// <summary>A start applies entries faster than any client writes, and nobody waits for them yet. So it does the queue's work itself.</summary>
-    private void AskForStep()
+    private void Enqueue(in QueuedChange change, bool isWhole, StoreBatch.Reader laterRows)
     {
-        if (_hasQueueThread)
+        // A start, or a member that catches up, applies faster than any client writes. A write to a file is then better than a gap.
+        if (!Queue.Ring.HasRoomFor(change.Bytes) && Queue.RoomBytes >= change.Bytes)
+            StepQueueHere();
+        if (isWhole)
+            Queue.Ring.TryAdd(change, _results.WrittenSpan);
+        else if (Queue.Ring.HasRoomFor(QueuedChange.HeadBytes) && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large)
+            Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
+        // During an outage, a kill must not find a change in the flushed store that is not in the files.
+        if (_needs.IsBehind || Queue.Ring.UsedBytes > options.QueueBytes / 8)
             WakeQueue();
-        else
-            Queue.Step(_head, new QueueNeeds { StoreFileBytes = () => _storeFileBytes });
     }
+
+    private void StepQueueHere() => Queue.Step(_head, _needs with { Syncs = false });
 
     private void FollowBranch(in LogEntry entry)
     {

@@ -10,7 +10,7 @@ namespace KvStore.Archive;
 /// </summary>
 /// <remarks>
 /// After a crash, the member applies the entries after its store's last flush again. So the files must have the earlier changes. They get each
-/// within a step, and are synced only while the archive is behind: otherwise they are removed before the system writes them.
+/// within a step, and are synced only while changes wait for more than a moment: otherwise they are removed before the system writes them.
 /// </remarks>
 internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock) : IDisposable
 {
@@ -47,27 +47,49 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     {
         if (Interlocked.Exchange(ref _isStepping, true))
             return;
+        List<QueueFile>? unsynced = null;
         try
         {
-            Work(head, needs, wallClock());
+            unsynced = Work(head, needs, wallClock());
         }
         catch (StorageException failed)
         {
+            _files.Close();
             Volatile.Write(ref _room, 0);
-            _view = _view with { Files = [.. _files.All], Problem = $"cannot keep changes on this member's disk: {failed.Message}" };
+            _view = _view with { Files = [.. _files.All], TimeLeft = TimeSpan.Zero, Problem = $"cannot keep changes on this member's disk: {failed.Message}" };
         }
         finally
         {
             Volatile.Write(ref _isStepping, false);
         }
+
+        // A sync may take longer than the ring lasts. The Apply lane then makes the next steps.
+        if (unsynced is not null)
+            TrySync(unsynced);
     }
 
     public void Dispose() => _files.Dispose();
 
     private static bool IsDue(DateTime last, TimeSpan interval, DateTime now) => now < last || now - last >= interval;
 
-    private void Work(FeedHead head, QueueNeeds needs, DateTime now)
+    private void TrySync(List<QueueFile> files)
     {
+        try
+        {
+            directory.Sync(files);
+        }
+        catch (StorageException)
+        {
+            // Only a loss of power can make this matter, and the checksums then show what is missing.
+        }
+    }
+
+    /// <summary>Returns the files that are due for a sync, if any are.</summary>
+    private List<QueueFile>? Work(FeedHead head, QueueNeeds needs, DateTime now)
+    {
+        // Somebody may have deleted it, to make room.
+        if (_view.Problem is not null)
+            directory.Files.CreateDirectory(directory.Path);
         if (!_isLoaded)
         {
             // If that failed at the start, the member has applied more since.
@@ -85,10 +107,10 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             _files.RemoveAt(needs.KeepsOldest ? _files.All.Count - 1 : 0);
         var isFull = !Drain(needs);
         Publish(head, needs.Archived, isFull, now);
-        if (!needs.IsBehind || _files.IsSynced || !(needs.IsLastStep || IsDue(_synced, SyncInterval, now)))
-            return;
+        if (!needs.Syncs || _files.IsSynced || !(needs.IsLastStep || IsDue(_synced, SyncInterval, now)))
+            return null;
         _synced = now;
-        _files.Sync();
+        return _files.TakeUnsynced();
     }
 
     private void Measure(long storeFileBytes, DateTime now)
@@ -173,7 +195,7 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 }
 
 /// <summary>What the queue must know of the writer and the member.</summary>
-internal readonly record struct QueueNeeds
+internal sealed record QueueNeeds
 {
     /// <summary>The archive has gone past this entry.</summary>
     public LogIndex Archived { get; init; }
@@ -182,6 +204,9 @@ internal readonly record struct QueueNeeds
     public bool KeepsOldest { get; init; }
 
     /// <summary>The changes may wait for long, so they must survive a loss of power.</summary>
+    public bool Syncs { get; init; }
+
+    /// <summary>The store may be away. Each change then goes to the files at once.</summary>
     public bool IsBehind { get; init; }
 
     public bool IsLastStep { get; init; }

@@ -80,12 +80,10 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     }
 
     /// <summary>Gives up the first change that is not archived, if it is larger than this. That leaves a gap.</summary>
-    public bool TrySkipLarger(int bytes)
+    public void SkipIfLarger(int bytes)
     {
-        if (_reader.HeadAt(_next.File, _next.Offset) is not { } change || change.ResultBytes <= bytes)
-            return false;
-        _lost = change.Point.Index;
-        return true;
+        if (_reader.HeadAt(_next.File, _next.Offset) is { } change && change.ResultBytes > bytes)
+            _lost = change.Point.Index;
     }
 
     public void Dispose() => _reader.Dispose();

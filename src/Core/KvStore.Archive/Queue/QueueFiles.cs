@@ -10,6 +10,19 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
     public static QueueDirectory Of(IFileSystem files, Node.NodeOptions member) => new(files, member.MemberDirectory + "/archive-queue");
 
     internal string PathOf(LogIndex first) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{first.Value:d20}");
+
+    /// <summary>Any thread. A file may have been removed meanwhile.</summary>
+    internal void Sync(List<QueueFile> files)
+    {
+        foreach (var path in files.ConvertAll(file => PathOf(file.First)))
+        {
+            using var file = Files.Exists(path) ? Files.Open(path) : null;
+            file?.Sync();
+        }
+
+        Files.SyncDirectory(Path);
+        Files.SyncDirectory(Path[..Path.LastIndexOf('/')]);
+    }
 }
 
 /// <param name="First">The index of its first change.</param>
@@ -113,19 +126,12 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         Forget(place);
     }
 
-    public void Sync()
+    /// <summary>The files for <see cref="QueueDirectory.Sync"/>.</summary>
+    public List<QueueFile> TakeUnsynced()
     {
-        foreach (var listed in _all)
-        {
-            if (listed.First < _unsyncedFrom)
-                continue;
-            using var file = directory.Files.Open(directory.PathOf(listed.First));
-            file.Sync();
-        }
-
-        directory.Files.SyncDirectory(directory.Path);
-        directory.Files.SyncDirectory(directory.Path[..directory.Path.LastIndexOf('/')]);
+        var unsynced = _all.FindAll(file => file.First >= _unsyncedFrom);
         _unsyncedFrom = null;
+        return unsynced;
     }
 
     public void Dispose() => Close();

@@ -9,10 +9,14 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
     /// <summary>Small changes are read by the hundred.</summary>
     private const int WindowBytes = 32 << 10;
 
+    /// <summary>Some seconds of attempts. A file that cannot be read for so long counts as damaged, or it would stop the archive for good.</summary>
+    private const int FailuresMax = 100;
+
     private readonly byte[] _window = new byte[WindowBytes];
     private (LogIndex First, IFile File)? _open;
     private long _windowStart;
     private int _windowLength;
+    private (LogIndex First, int Count) _failures;
 
     /// <summary>Null at the end of the file, and if the file has gone or is damaged there.</summary>
     public QueuedChange? HeadAt(in QueueFile file, long offset)
@@ -60,8 +64,12 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
 
             return offset + bytes.Length <= _windowStart + _windowLength && _window.AsSpan((int)(offset - _windowStart), bytes.Length).TryCopyTo(bytes);
         }
-        catch (StorageException failed) when (failed.Failure != StorageFailure.TooManyFiles)
+        catch (StorageException)
         {
+            Dispose();
+            _failures = (file.First, _failures.First == file.First ? _failures.Count + 1 : 1);
+            if (_failures.Count < FailuresMax && directory.Files.Exists(directory.PathOf(file.First)))
+                throw;
             return false;
         }
     }

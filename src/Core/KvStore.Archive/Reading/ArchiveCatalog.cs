@@ -30,13 +30,14 @@ internal sealed class ArchiveCatalog
     public long Bytes { get; private set; }
 
     /// <summary>Each folder is listed before the ones that its objects depend on or move to, so a writer cannot make anything look missing.</summary>
-    public static ArchiveCatalog Read(IArchiveStore store, ulong history)
+    public static ArchiveCatalog Read(IArchiveStore store, ulong history, long mergedUpTo = 0)
     {
         var catalog = new ArchiveCatalog(history);
         var changes = new List<ListedChanges>();
         foreach (var folder in (ReadOnlySpan<string>)[ArchiveNames.Bases, ArchiveNames.Parts, ArchiveNames.Segments, ArchiveNames.Merged])
         {
-            foreach (var listed in store.List(ArchiveNames.Folder(history, folder), after: ""))
+            var after = folder == ArchiveNames.Segments && mergedUpTo > 0 ? ArchiveNames.OfSegment(history, mergedUpTo) : "";
+            foreach (var listed in store.List(ArchiveNames.Folder(history, folder), after))
                 catalog.Add(listed, changes);
         }
 

@@ -18,13 +18,20 @@ public sealed class ArchiveReader : IDisposable
     private readonly IArchiveStore _store;
     private readonly ArchiveKeys _keys;
     private readonly FrameCodec _codec = new(KeptBytesMax);
+    private readonly long _mergedUpTo;
     private long _bytesRead;
 
     /// <summary>Lists the history's objects.</summary>
     public ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys)
+        : this(store, history, keys, mergedUpTo: 0)
     {
-        (_store, _keys) = (store, keys);
-        Catalog = ArchiveCatalog.Read(store, history);
+    }
+
+    /// <summary>Does not list the single segments up to a number, which are known to be in merged objects.</summary>
+    internal ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys, long mergedUpTo)
+    {
+        (_store, _keys, _mergedUpTo) = (store, keys, mergedUpTo);
+        Catalog = ArchiveCatalog.Read(store, history, mergedUpTo);
     }
 
     public ulong History => Catalog.History;
@@ -80,7 +87,7 @@ public sealed class ArchiveReader : IDisposable
 
     public void Dispose() => _codec.Dispose();
 
-    internal void Refresh() => Catalog = ArchiveCatalog.Read(_store, History);
+    internal void Refresh() => Catalog = ArchiveCatalog.Read(_store, History, _mergedUpTo);
 
     internal (FrameHeader Header, BaseManifest Manifest) ReadManifest(ListedBase listed)
     {

@@ -19,6 +19,13 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private Dictionary<string, Instant> _useless = [];
     private Dictionary<string, Instant> _uselessBefore = [];
     private string? _verifiedBase;
+    private long _dueUpTo;
+
+    /// <summary>The store keeps the segments up to this number, although they are merged. They are too many to list in each round.</summary>
+    public long KeptUpTo { get; private set; }
+
+    /// <summary>Later segments are still tried. When one of them can be deleted, all are listed again.</summary>
+    public void OnRefused() => KeptUpTo = Math.Max(KeptUpTo, _dueUpTo);
 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
@@ -47,7 +54,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
         var (verified, isSound, names) = (default(ListedChanges), false, new List<string>());
-        foreach (var (covered, merged) in reader.Catalog.Covered.FindAll(pair => IsDue(pair.Covered.Name)))
+        var due = reader.Catalog.Covered.FindAll(pair => IsDue(pair.Covered.Name));
+        _dueUpTo = due is [.., var last] ? last.Covered.Last : 0;
+        foreach (var (covered, merged) in due)
         {
             if (merged != verified)
                 (verified, isSound) = (merged, Verify(reader, merged));
@@ -59,6 +68,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
         foreach (var pause in Delete(names))
             yield return pause;
+        (KeptUpTo, _dueUpTo) = (isSound ? 0 : KeptUpTo, 0);
     }
 
     private bool Verify(ArchiveReader reader, ListedChanges merged)

@@ -67,7 +67,7 @@ public sealed record ArchiveOptions
     /// <summary>A new base is also due when the changes are larger than the last base and than this. It bounds the time of a restore.</summary>
     public long BaseAfterBytes { get; init; } = 64L << 20;
 
-    /// <summary>The longest pause after a base that did not fit. The pause doubles, because each attempt fills the store for a moment.</summary>
+    /// <summary>The longest pause after a base or a merge that did not fit.</summary>
     public TimeSpan FullStorePauseMax { get; init; } = TimeSpan.FromHours(1);
 
     /// <summary>How long a base waits for the member or the store. Meanwhile it keeps files of the member on disk.</summary>

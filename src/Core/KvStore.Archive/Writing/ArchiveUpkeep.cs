@@ -9,7 +9,7 @@ namespace KvStore.Archive;
 /// begins with a listing and may end at any step, and rounds of two members may overlap.
 /// </summary>
 /// <remarks>
-/// Changes come first. A base or a merge that finds the store full gives its space back at once, and both then pause. A job that fails does
+/// Changes come first. A base or a merge that finds the store full gives its space back at once, and then pauses. A job that fails does
 /// not keep the later ones from running, because deleting is what makes room.
 /// </remarks>
 internal sealed class ArchiveUpkeep : IDisposable
@@ -22,10 +22,11 @@ internal sealed class ArchiveUpkeep : IDisposable
     private readonly BaseWriter _bases;
     private readonly SegmentMerger _merger;
     private readonly ArchiveCleaner _cleaner;
+    private readonly FullStorePause _basePause;
+    private readonly FullStorePause _mergePause;
     private IEnumerator<TimeSpan>? _round;
     private Instant _roundDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
-    private (Instant Until, TimeSpan Pause, string? Problem) _full = (new(long.MinValue), TimeSpan.Zero, null);
     private string? _roundProblem;
     private ulong _keyId;
     private long _spanWithBase;
@@ -44,6 +45,8 @@ internal sealed class ArchiveUpkeep : IDisposable
         _bases = new BaseWriter(platform, feed, writer, _codec, buffer);
         _merger = new SegmentMerger(platform, _options, buffer);
         _cleaner = new ArchiveCleaner(platform, feed, _merger);
+        _basePause = new FullStorePause(_options, "a new base, without which old objects cannot go");
+        _mergePause = new FullStorePause(_options, "merging small objects");
     }
 
     /// <summary>The last span that is known to have a base. Any thread.</summary>
@@ -60,8 +63,6 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     /// <summary>Why the last round failed. Any thread.</summary>
     public string? Problem => _problem;
-
-    private bool IsStoreFull => _platform.Node.Now < _full.Until;
 
     /// <summary>Does the next piece of work, if there is one. Returns the time until the next step.</summary>
     public TimeSpan Step()
@@ -85,7 +86,7 @@ internal sealed class ArchiveUpkeep : IDisposable
         // The outage that ended the last round is over, and may have left a gap that needs a base.
         if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
             (_roundDue, _retryDue, _writerFailures) = (now, now, state.Failures);
-        if (_round is null && (now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsStoreFull))))
+        if (_round is null && (now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsPaused(_basePause)))))
             return _options.PollInterval;
         try
         {
@@ -95,7 +96,7 @@ internal sealed class ArchiveUpkeep : IDisposable
             if (_roundProblem is { } problem)
                 OnFailure(problem);
             else
-                (_problem, _roundDue, _retryDue) = (IsStoreFull ? _full.Problem : null, now + _options.UpkeepInterval, now + _options.RetryInterval);
+                (_problem, _roundDue, _retryDue) = (_basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now), now + _options.UpkeepInterval, now + _options.RetryInterval);
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
@@ -129,7 +130,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     private IEnumerable<TimeSpan> Round(SegmentEnd end)
     {
         _roundProblem = null;
-        using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys());
+        using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys(), _cleaner.KeptUpTo);
         yield return TimeSpan.Zero;
         // This may be a bare mount point. The writer decides how long to wait for the mount.
         if (reader.Catalog.LastNumber == 0)
@@ -139,10 +140,10 @@ internal sealed class ArchiveUpkeep : IDisposable
         }
 
         var damaged = _merger.LastDamaged;
-        foreach (var job in Jobs(reader, end))
+        foreach (var (job, pause) in Jobs(reader, end))
         {
             using var steps = job.GetEnumerator();
-            while (TryStep(steps))
+            while (TryStep(steps, pause))
                 yield return steps.Current;
         }
 
@@ -151,76 +152,60 @@ internal sealed class ArchiveUpkeep : IDisposable
             OnDamageAfter(newest, isNeeded: newest.Resume <= _merger.LastDamaged);
     }
 
-    private IEnumerable<IEnumerable<TimeSpan>> Jobs(ArchiveReader reader, SegmentEnd end)
+    /// <summary>Each job comes with its pause for a full store. One without a pause deletes.</summary>
+    private IEnumerable<(IEnumerable<TimeSpan> Steps, FullStorePause? Pause)> Jobs(ArchiveReader reader, SegmentEnd end)
     {
-        var writesBase = IsBaseDue(reader, end.Header) && !IsStoreFull;
+        var writesBase = IsBaseDue(reader, end.Header) && !IsPaused(_basePause);
         // A base would wait in vain for the changes before it, and keep the deletions waiting.
         if (writesBase && _writer.State.Problem is { } problem)
             _roundProblem = problem;
         else if (writesBase)
-            yield return _bases.Run(_writer.State.End ?? end, OnBaseWritten);
-        yield return Deleting(_cleaner.Delete(_bases.Unfinished));
+            yield return (_bases.Run(_writer.State.End ?? end, OnBaseWritten), _basePause);
+        yield return (_cleaner.Delete(_bases.Unfinished), null);
         if (writesBase)
             reader.Refresh();
-        if (!IsStoreFull)
+        if (!IsPaused(_mergePause))
         {
-            yield return _merger.Run(reader.Catalog);
-            if (IsStoreFull)
-                _merger.Undo();
+            yield return (_merger.Run(reader.Catalog), _mergePause);
+            if (IsPaused(_mergePause))
+                _merger.GiveBack();
+            else
+                _mergePause.Reset();
             reader.Refresh();
         }
 
         foreach (var job in _cleaner.Jobs(reader))
-            yield return Deleting(job);
+            yield return (job, null);
     }
 
-    /// <summary>A store may keep its objects on purpose. That is no failure of the archive.</summary>
-    private IEnumerable<TimeSpan> Deleting(IEnumerable<TimeSpan> job)
-    {
-        using var steps = job.GetEnumerator();
-        while (TryDelete())
-            yield return steps.Current;
-
-        bool TryDelete()
-        {
-            try
-            {
-                return steps.MoveNext();
-            }
-            catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied)
-            {
-                _bases.Unfinished.Clear();
-                _platform.OnEvent(ArchiveEvent.DeletionRefused, refused.Message);
-                return false;
-            }
-        }
-    }
+    private bool IsPaused(FullStorePause job) => job.ProblemAt(_platform.Node.Now) is not null;
 
     /// <summary>False at the end of a job, and after its failure.</summary>
-    private bool TryStep(IEnumerator<TimeSpan> steps)
+    private bool TryStep(IEnumerator<TimeSpan> steps, FullStorePause? pause)
     {
         try
         {
             return steps.MoveNext();
         }
+        catch (StorageException refused) when (refused.Failure == StorageFailure.PermissionDenied && pause is null)
+        {
+            // A store may keep its objects on purpose.
+            _bases.Unfinished.Clear();
+            _cleaner.OnRefused();
+            _platform.OnEvent(ArchiveEvent.DeletionRefused, refused.Message);
+        }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
-            var problem = failed is StorageException { Failure: StorageFailure.NoSpace } ? OnFull(failed.Message) : failed.Message;
-            _roundProblem ??= problem;
-            return false;
+            var problem = failed is StorageException { Failure: StorageFailure.NoSpace } ? pause?.Begin(_platform.Node.Now, failed.Message) : null;
+            _roundProblem ??= problem ?? failed.Message;
         }
-    }
 
-    private string OnFull(string cause)
-    {
-        var pause = TimeSpan.FromTicks(Math.Clamp(2 * _full.Pause.Ticks, _options.UpkeepInterval.Ticks, _options.FullStorePauseMax.Ticks));
-        _full = (_platform.Node.Now + pause, pause, $"the store has no room for a new base or a merge, so old objects cannot go: {cause}");
-        return _full.Problem;
+        return false;
     }
 
     private void OnBaseWritten(long span)
     {
-        _full.Pause = TimeSpan.Zero;
+        _basePause.Reset();
         Volatile.Write(ref _spanWithBase, span);
     }
 

@@ -12,6 +12,9 @@ namespace KvStore.Archive;
 /// <remarks>AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs a base of its own.</remarks>
 internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {
+    /// <summary>Each takes seconds. A large change that still does not fit would keep all later ones from the archive.</summary>
+    private const int MemoryFailuresMax = 5;
+
     private readonly ArchiveOptions _options = feed.Options;
     private readonly FeedCursor _cursor = new(feed.Queue);
     private readonly SegmentChain _chain = new(platform, feed, history);
@@ -22,6 +25,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
     /// <summary>The archive ends with a change of a copy. That is final for this writer.</summary>
     private bool _differs;
+    private int _memoryFailures;
     private Instant _segmentDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
     private volatile WriterState _state = new() { BehindSince = feed.WallTime };
@@ -180,7 +184,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             case ChainState.Ready when isIdle || !TrySeal(duty, feedState, changesKey, keys):
                 return false;
             default:
-                Upload(status);
+                Upload();
                 return true;
         }
     }
@@ -206,17 +210,21 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     {
         try
         {
-            _body.Clear(2 * _options.ObjectBytes);
             if (NextHeader(duty, feedState, changesKey) is not { } header)
                 return false;
             _chain.Seal(header, _body.WrittenSpan, keys);
+            _memoryFailures = 0;
             return true;
         }
-        catch (OutOfMemoryException) when (_cursor.TrySkipLarger(_options.QueueBytes / 2))
+        catch (OutOfMemoryException)
         {
-            // It would keep all later changes from the archive.
-            _body.Release();
-            throw new ArchiveException("one change is too large for this member's memory");
+            if (++_memoryFailures >= MemoryFailuresMax)
+                _cursor.SkipIfLarger(_options.QueueBytes / 2);
+            throw new ArchiveException("this member has not enough memory for the next changes");
+        }
+        finally
+        {
+            _body.Clear(2 * _options.ObjectBytes);
         }
     }
 
@@ -235,7 +243,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         return isDue ? _cursor.Take(last!, _body, _options.SegmentBytesMax) : null;
     }
 
-    private void Upload(NodeStatus status)
+    private void Upload()
     {
         var (started, result) = (Now, _chain.Upload());
         if (result is UploadResult.Lost or UploadResult.Late)
@@ -247,7 +255,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         if (result == UploadResult.AddedAfterGap)
         {
             _state = _state with { Gaps = _state.Gaps + 1 };
-            _duty.OnSpanBegun(status.IsLeader);
+            _duty.OnGap();
         }
 
         _segmentDue = started + _options.SegmentInterval;

@@ -1,3 +1,5 @@
+using System.Threading;
+
 namespace KvStore.Archive;
 
 /// <summary>
@@ -9,9 +11,14 @@ public sealed class Archiver : IDisposable
     /// <summary>An upload that takes longer may be the start of an outage.</summary>
     private static readonly TimeSpan UsualUploadMax = TimeSpan.FromSeconds(1);
 
+    /// <summary>With the default interval, an archive that works has each change sooner.</summary>
+    private static readonly TimeSpan UnsyncedMax = TimeSpan.FromSeconds(1.5);
+
     private readonly ArchivePlatform _platform;
     private readonly ChangeFeed _feed;
     private volatile Jobs _jobs;
+    private string? _queueProblem;
+    private long _queueFailures;
 
     /// <summary>The upkeep's thread only. It may still be that of the history before.</summary>
     private ArchiveUpkeep _upkeep;
@@ -45,7 +52,7 @@ public sealed class Archiver : IDisposable
                     : queue.Problem ?? state.Problem ?? upkeep.Problem ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
                 WaitingBytes = queue.WaitingBytes,
                 TimeLeft = queue.TimeLeft,
-                Failures = failures + state.Failures + upkeep.Failures,
+                Failures = failures + state.Failures + upkeep.Failures + Volatile.Read(ref _queueFailures),
                 Gaps = gaps + state.Gaps + upkeep.Gaps,
             };
         }
@@ -59,12 +66,18 @@ public sealed class Archiver : IDisposable
     {
         var before = _feed.Queue.View.Head.Last;
         _feed.StepQueue(QueueNeeds());
+        if (_feed.Queue.View.Problem is var problem && problem != _queueProblem && (_queueProblem = problem) is not null)
+        {
+            Interlocked.Increment(ref _queueFailures);
+            _platform.OnEvent(ArchiveEvent.Failed, problem!);
+        }
+
         // The writer's own pause comes on top of this one.
         return _feed.Queue.View.Head.Last == before ? _feed.Options.PollInterval : _feed.Options.PollInterval / 2;
     }
 
     /// <summary>On the thread of <see cref="StepQueue"/>, when the member applies no more: makes the changes durable that are not archived.</summary>
-    public void FinishQueue() => _feed.StepQueue(QueueNeeds() with { IsBehind = HasUnarchivedChanges, IsLastStep = true });
+    public void FinishQueue() => _feed.StepQueue(QueueNeeds() with { Syncs = HasUnarchivedChanges, IsLastStep = true });
 
     public TimeSpan StepWriting()
     {
@@ -116,11 +129,13 @@ public sealed class Archiver : IDisposable
     private QueueNeeds QueueNeeds()
     {
         var state = _jobs.Writer.State;
+        var lag = state.Problem is null ? LagOfChanges(state, _feed.WallTime) : TimeSpan.MaxValue;
         return new QueueNeeds
         {
             Archived = state.Covered,
             KeepsOldest = state.KeepsOldest,
-            IsBehind = state.Problem is not null || LagOfChanges(state, _feed.WallTime) > _feed.Options.SegmentInterval + UsualUploadMax,
+            Syncs = lag > UnsyncedMax,
+            IsBehind = lag > _feed.Options.SegmentInterval + UsualUploadMax,
             StoreFileBytes = () => _platform.Node.Sizes.TotalBytes,
         };
     }
@@ -132,7 +147,7 @@ public sealed class Archiver : IDisposable
             return;
         // The changes between the copy's first and the new history's base are in neither history.
         var (health, isBranch) = (Health, old.History != 0 && old.State.Problem is not null);
-        _jobs = JobsFor(history, health.Failures, health.Gaps + (isBranch ? 1 : 0));
+        _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
         old.Dispose();
         if (isBranch)
             _platform.OnEvent(ArchiveEvent.Branched, $"from {ArchiveNames.Folder(old.History)} to {ArchiveNames.Folder(history)}");

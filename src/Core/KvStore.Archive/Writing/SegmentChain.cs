@@ -1,3 +1,4 @@
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Archive;
@@ -76,7 +77,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         var header = new FrameHeader { Kind = FrameKind.History, History = history, Time = feed.WallTime };
         // It has nothing secret, and must stay readable when its key is long gone.
         var frame = _codec.Seal(ArchiveNames.OfHistory(history), header, body.WrittenSpan, ArchiveKeys.None, platform.Random);
-        if (platform.Store.TryCreate(frame.Source, frame.Bytes) && platform.Store.TryCreate(frame.Source, frame.Bytes))
+        if (TryCreate(frame) && TryCreate(frame))
         {
             throw new ArchiveException("the store overwrites objects in spite of If-None-Match, so two members could damage the archive; "
                 + "to accept that, add conditional-writes=false to the URL");
@@ -119,10 +120,24 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         if (header.Number == 1)
             feed.NoteArchivedHere(history);
         (End, LastNumber, _missingSince) = (SegmentEnd.Of(segment), header.Number, null);
+        _codec.ForgetResult();
         return isGap ? UploadResult.AddedAfterGap : UploadResult.Added;
     }
 
     public void Dispose() => _codec.Dispose();
+
+    /// <summary>A full store may refuse before it looks at the name. That must not keep this member from deleting old objects.</summary>
+    private bool TryCreate(ArchiveFrame frame)
+    {
+        try
+        {
+            return platform.Store.TryCreate(frame.Source, frame.Bytes);
+        }
+        catch (StorageException full) when (full.Failure == StorageFailure.NoSpace && End is not null)
+        {
+            return false;
+        }
+    }
 
     /// <summary>An empty mount point looks like a new archive. Changes written there would be hidden by the mount.</summary>
     private void AwaitMount()

@@ -10,6 +10,10 @@ namespace KvStore.Archive;
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
     private readonly List<(string Name, Instant Created)> _created = [];
+
+    /// <summary>Another member may have seen these, and would take them for old if they appeared again. So they then stay.</summary>
+    private readonly HashSet<string> _givenBack = [];
+    private int _objectsMax = int.MaxValue;
     private long _first;
     private FrameHeader? _last;
 
@@ -20,6 +24,9 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     {
         joined.Clear(2 * options.ObjectBytes);
         _created.Clear();
+        // In a store that is nearly full, the segments of the last portion must go first.
+        if (_objectsMax != int.MaxValue && catalog.Covered.Count > 0)
+            yield break;
         var done = Math.Max(LastDamaged, catalog.Changes.FindLast(static listed => listed.IsMerged)?.Last ?? 0);
         var segments = catalog.Changes.FindAll(listed => listed.First > done);
         ArchiveFrame? held = null;
@@ -34,10 +41,13 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
             if (follows)
                 Add(held!);
             held = next;
+            if (_created.Count >= _objectsMax)
+                yield break;
             yield return TimeSpan.Zero;
         }
 
         Flush();
+        _objectsMax = int.MaxValue;
     }
 
     public void OnDamage(long number, string message)
@@ -46,12 +56,19 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         platform.OnEvent(ArchiveEvent.FoundDamage, message);
     }
 
-    /// <summary>Gives back the space of what the last run has merged, unless another member may already count on it (AR-2).</summary>
-    public void Undo()
+    /// <summary>
+    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it (AR-6). Later runs take
+    /// half as much, until they have merged all.
+    /// </summary>
+    public void GiveBack()
     {
+        _objectsMax = Math.Max(_created.Count / 2, 1);
         // The newest first: segments before a merged object are taken for merged.
-        for (; _created is [.., var (name, created)] && platform.Node.Now - created < options.DeletionGrace / 2; _created.RemoveAt(_created.Count - 1))
+        while (_created is [.., var (name, created)] && platform.Node.Now - created < options.DeletionGrace / 2 && _givenBack.Add(name))
+        {
             platform.Store.Delete(name);
+            _created.RemoveAt(_created.Count - 1);
+        }
     }
 
     private IEnumerable<(ListedChanges, byte[])> Fetch(List<ListedChanges> segments)

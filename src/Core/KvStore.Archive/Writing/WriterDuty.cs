@@ -9,7 +9,7 @@ namespace KvStore.Archive;
 ///               elected                              the archive stands still
 ///   Leading ◄──────────── Watching ─────────────────────────────► StandingIn
 ///      └────────────────────► ▲ ◄─────────────────────────────────────┘
-///   replaced, or lacks changes         loses a number, or the leader changes
+///   replaced, or lacks changes         loses a number, lacks changes, or the leader changes
 /// </code>
 /// A member that lacks the next change waits longer before it stands in, because another may have that change. A leader waits less than a follower.
 /// </remarks>
@@ -17,6 +17,7 @@ internal sealed class WriterDuty(ArchiveOptions options)
 {
     private (Term, MemberId) _leadership;
     private bool _standsIn;
+    private bool _mayLeaveGap;
     private bool _isStopping;
     private int _checksWithoutProgress;
     private Instant? _checkDue;
@@ -26,19 +27,24 @@ internal sealed class WriterDuty(ArchiveOptions options)
     {
         if ((status.Term, status.Leader) == _leadership)
             return false;
-        (_leadership, _standsIn, _checksWithoutProgress) = ((status.Term, status.Leader), false, 0);
+        (_leadership, _standsIn, _mayLeaveGap, _checksWithoutProgress) = ((status.Term, status.Leader), false, false, 0);
         return true;
     }
 
     /// <param name="status">The member's.</param>
     /// <param name="isBarred">Its data must not be passed on.</param>
     /// <param name="lacksChanges">It knows the archive's end, and does not have the change after it.</param>
-    public Duty Of(NodeStatus status, bool isBarred, bool lacksChanges) =>
-        isBarred ? Duty.Barred
-        : _isStopping ? Duty.Stopping
-        : status.IsLeader && (_standsIn || !lacksChanges || status.Members.Count == 1) ? Duty.Leading
-        : _standsIn ? Duty.StandingIn
-        : Duty.Watching;
+    public Duty Of(NodeStatus status, bool isBarred, bool lacksChanges)
+    {
+        // It has stood in with the changes that it had.
+        if (_standsIn && lacksChanges && !_mayLeaveGap)
+            (_standsIn, _checksWithoutProgress) = (false, 0);
+        return isBarred ? Duty.Barred
+            : _isStopping ? Duty.Stopping
+            : status.IsLeader && (_standsIn || !lacksChanges || status.Members.Count == 1) ? Duty.Leading
+            : _standsIn ? Duty.StandingIn
+            : Duty.Watching;
+    }
 
     public void BeginStop() => _isStopping = true;
 
@@ -65,13 +71,14 @@ internal sealed class WriterDuty(ArchiveOptions options)
         (_checkDue, _checksWithoutProgress) = (now + options.CheckInterval, 0);
         _checksWithoutProgress = look() ? 0 : checks + 1;
         _standsIn = _checksWithoutProgress > (feed == FeedState.Continues ? 0 : options.ChecksBeforeGap / (leads ? 2 : 1));
+        _mayLeaveGap = feed != FeedState.Continues;
     }
 
     /// <summary>After an upload whose place in the chain is not certain.</summary>
     public void OnDoubtfulUpload(bool isOurs) => (_standsIn, _checksWithoutProgress, _checkDue) = (_standsIn && isOurs, 0, null);
 
-    /// <summary>A leader that has begun a span must wait for the others again before the next gap.</summary>
-    public void OnSpanBegun(bool leads) => (_standsIn, _checksWithoutProgress) = (_standsIn && !leads, 0);
+    /// <summary>Before the next gap, this member must wait for the others again.</summary>
+    public void OnGap() => _mayLeaveGap = false;
 }
 
 internal enum Duty

@@ -1,0 +1,23 @@
+using KvStore.Primitives;
+
+namespace KvStore.Archive;
+
+/// <summary>Keeps one job of the upkeep from a store that had no room for it. The pause doubles, because each attempt fills the store for a moment.</summary>
+internal sealed class FullStorePause(ArchiveOptions options, string what)
+{
+    private Instant _until = new(long.MinValue);
+    private TimeSpan _length;
+    private string? _problem;
+
+    /// <summary>Null unless the job pauses.</summary>
+    public string? ProblemAt(Instant now) => now < _until ? _problem : null;
+
+    public string Begin(Instant now, string cause)
+    {
+        _length = TimeSpan.FromTicks(Math.Min(Math.Max(2 * _length.Ticks, options.UpkeepInterval.Ticks), options.FullStorePauseMax.Ticks));
+        _until = now + _length;
+        return _problem = $"the store has no room for {what}: {cause}";
+    }
+
+    public void Reset() => _length = TimeSpan.Zero;
+}
