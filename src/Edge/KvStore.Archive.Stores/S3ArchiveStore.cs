@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.InteropServices;
@@ -21,6 +22,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 
     private readonly ArchiveUrl.OfBucket _url;
     private readonly Secrets _secrets = new();
+    private readonly UploadPatience _patience = new();
     private readonly Lazy<AmazonS3Client> _client;
 
     /// <param name="url">The bucket.</param>
@@ -53,10 +55,11 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             UseChunkEncoding = false,
         };
         request.Headers.ContentType = "application/octet-stream";
-        limit.CancelAfter(TimeFor(content.Length));
+        var (client, started) = (_client.Value, Stopwatch.GetTimestamp());
+        limit.CancelAfter(_patience.For(name, TimeFor(content.Length)));
         try
         {
-            await _client.Value.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
+            await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
             return true;
         }
         catch (AmazonS3Exception taken) when (taken.StatusCode == HttpStatusCode.PreconditionFailed)
@@ -67,6 +70,10 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         catch (AmazonS3Exception unknown) when (unknown.StatusCode == HttpStatusCode.NotImplemented && _url.WritesConditionally)
         {
             throw new NotSupportedException("the store does not know If-None-Match; to write without it, add conditional-writes=false to the URL");
+        }
+        finally
+        {
+            _patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
         }
     });
 
@@ -181,6 +188,15 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         while (request.ContinuationToken is not null);
     }
 
+    /// <summary>Amazon's buckets are never full. The codes are those of MinIO and Ceph.</summary>
+    private static StorageFailure KindOf(Exception failed, string act) => failed switch
+    {
+        AmazonServiceException { StatusCode: HttpStatusCode.InsufficientStorage } or AmazonServiceException { ErrorCode: "XMinioAdminBucketQuotaExceeded" or "QuotaExceeded" }
+            => StorageFailure.NoSpace,
+        AmazonServiceException { StatusCode: HttpStatusCode.Forbidden } when act == "delete" => StorageFailure.PermissionDenied,
+        _ => StorageFailure.Io,
+    };
+
     /// <summary>The caller has a thread of its own for this wait.</summary>
     private T Call<T>(string act, string name, Func<CancellationTokenSource, Task<T>> call)
     {
@@ -193,7 +209,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             // The SDK passes on the exceptions of sockets, TLS, XML and its sources of credentials as they are.
             var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
-            throw new StorageException($"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}");
+            throw new StorageException(KindOf(failed, act), $"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}");
         }
     }
 }

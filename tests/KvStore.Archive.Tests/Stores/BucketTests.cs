@@ -38,13 +38,42 @@ public sealed class BucketTests : IDisposable
     [InlineData("application/xml", "<Error><Code>PathStyleDomainForbidden</Code><Message>No.</Message></Error>", "* (add path-style=false to the URL): No.")]
     [InlineData("application/xml", "No DELETE is allowed.", "Forbidden: No DELETE is allowed.")]
     [InlineData("text/plain", "", "Forbidden")]
-    public void RefusedDelete_IsAnOrdinaryFailure_WithTheStoresExplanation(string type, string answer, string expected)
+    public void RefusedDelete_IsToldApart_WithTheStoresExplanation(string type, string answer, string expected)
     {
         using var bucket = new FakeBucket(_ => new BucketAnswer(403, answer, type));
         using var store = Minio.Open(bucket.Url);
 
         Invoking(() => store.Delete("h/a")).Should().Throw<StorageException>().WithMessage("cannot delete s3://bucket/p/h/a: status 403, " + expected)
-            .Which.Failure.Should().Be(StorageFailure.Io);
+            .Which.Failure.Should().Be(StorageFailure.PermissionDenied);
+    }
+
+    [Theory]
+    [InlineData(507, "XMinioStorageFull", StorageFailure.NoSpace)]
+    [InlineData(400, "XMinioAdminBucketQuotaExceeded", StorageFailure.NoSpace)]
+    [InlineData(403, "QuotaExceeded", StorageFailure.NoSpace)]
+    [InlineData(403, "AccessDenied", StorageFailure.Io)]
+    public void FullBucket_IsToldApart(int status, string code, StorageFailure failure)
+    {
+        using var bucket = new FakeBucket(_ => BucketAnswer.Error(status, code, "No."));
+        using var store = Minio.Open(bucket.Url);
+
+        Invoking(() => store.TryCreate("h/parts/a", new byte[1])).Should().Throw<StorageException>().Which.Failure.Should().Be(failure);
+    }
+
+    [Fact]
+    public void UploadWithoutAnAnswer_EndsSoon_AndItsRepetitionMayTakeLonger()
+    {
+        using ManualResetEventSlim ended = new(), never = new();
+        using var bucket = new FakeBucket(_ =>
+        {
+            (ended.IsSet ? never : ended).Wait(TimeSpan.FromSeconds(ended.IsSet ? 3 : 10));
+            return new BucketAnswer(200, "");
+        });
+        using var store = Minio.Open(bucket.Url);
+
+        Invoking(() => store.TryCreate("h/changes/1", new byte[1])).Should().Throw<StorageException>().WithMessage("*no answer in time");
+        ended.Set();
+        store.TryCreate("h/changes/1", new byte[1]).Should().BeTrue();
     }
 
     [Fact]
