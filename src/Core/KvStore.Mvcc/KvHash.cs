@@ -10,6 +10,7 @@ namespace KvStore.Mvcc;
 /// it covers the key as etcd stores it (main, '_', sub, and 't' for a tombstone) and the stored pair. Revisions up to the compacted
 /// one count only if they are their key's live version at the hashed revision. If etcd's index keeps no key there, etcd skips none,
 /// so KvStore then includes the revisions that a finished sweep would keep. So the hash never depends on the progress of a sweep.
+/// The empty record of a bump (<see cref="StoredRevisions.PutBump"/>) counts, because etcd's index takes it for a live key.
 /// </remarks>
 public sealed class KvHash
 {
@@ -20,13 +21,17 @@ public sealed class KvHash
     private readonly bool _anyKept;
     private ItemRevision _next;
 
-    internal KvHash(MvccView view, IOrderedStore store, Revision revision)
+    /// <summary>Zero if there is none, and once it is hashed.</summary>
+    private Revision _bump;
+
+    internal KvHash(MvccView view, IOrderedStore store, Revision revision, Revision bump)
     {
         _view = view;
         _store = store;
         Revision = revision;
         Value = Crc32C.Of("key"u8);
-        _anyKept = KeepsAny(view, revision);
+        _bump = bump;
+        _anyKept = bump > Revision.Zero || KeepsAny(view, revision);
     }
 
     /// <summary>The hash. It is complete when <see cref="Next(int)"/> has returned true.</summary>
@@ -44,22 +49,48 @@ public sealed class KvHash
     /// <summary>As <see cref="Next(int)"/>, but also ends with the revision that reaches <paramref name="bytesMax"/>.</summary>
     public bool Next(int revisionsMax, long bytesMax)
     {
-        Span<byte> first = stackalloc byte[StoreKeys.RevisionKeyBytes];
-        Span<byte> end = stackalloc byte[StoreKeys.RevisionKeyBytes];
-        StoreKeys.WriteRevisionKey(first, _next);
-        StoreKeys.WriteRevisionKey(end, new ItemRevision(Revision.Next, 0));
-        using var scan = _store.Scan(first, end);
+        using var scan = ScanFrom(_next);
         for (var (count, bytes) = (0, 0L); count < revisionsMax && bytes < bytesMax; count++)
         {
             if (!scan.MoveNext())
+            {
+                AddBump();
                 return true;
+            }
+
             var revision = StoreKeys.ReadRevisionKey(scan.Key);
-            Add(revision, scan.Value);
+            if (revision.Main > _bump)
+                AddBump();
+            if (Counts(revision, scan.Value, out var isTombstone))
+                Add(revision, scan.Value, isTombstone);
             bytes += scan.Value.Length;
             _next = revision with { Sub = revision.Sub + 1 };
         }
 
         return false;
+    }
+
+    /// <summary>The stored pairs that the hash covers from a revision on, each with a hash of its own.</summary>
+    public IEnumerable<(Revision Revision, byte[] Key, uint Hash)> Covered(Revision from)
+    {
+        if (from > Revision)
+            yield break;
+        using var scan = ScanFrom(new ItemRevision(from, 0));
+        while (scan.MoveNext())
+        {
+            var revision = StoreKeys.ReadRevisionKey(scan.Key);
+            if (Counts(revision, scan.Value, out _))
+                yield return (revision.Main, scan.Value[KeyValueWire.KeyOf(scan.Value, out _)].ToArray(), Crc32C.Append(Crc32C.Of(scan.Key), scan.Value));
+        }
+    }
+
+    private IStoreScan ScanFrom(ItemRevision from)
+    {
+        Span<byte> first = stackalloc byte[StoreKeys.RevisionKeyBytes];
+        Span<byte> end = stackalloc byte[StoreKeys.RevisionKeyBytes];
+        StoreKeys.WriteRevisionKey(first, from);
+        StoreKeys.WriteRevisionKey(end, new ItemRevision(Revision.Next, 0));
+        return _store.Scan(first, end);
     }
 
     /// <summary>
@@ -79,11 +110,15 @@ public sealed class KvHash
         return false;
     }
 
-    private void Add(ItemRevision revision, ReadOnlySpan<byte> stored)
+    private void AddBump()
     {
-        var key = stored[KeyValueWire.KeyOf(stored, out var isTombstone)];
-        if (revision.Main <= _view.Compacted && !Counts(key, revision, isTombstone))
-            return;
+        if (_bump > Revision.Zero)
+            Add(new ItemRevision(_bump, 0), [], isTombstone: false);
+        _bump = Revision.Zero;
+    }
+
+    private void Add(ItemRevision revision, ReadOnlySpan<byte> stored, bool isTombstone)
+    {
         Span<byte> etcdKey = stackalloc byte[EtcdKeyBytes + 1];
         BinaryPrimitives.WriteInt64BigEndian(etcdKey, revision.Main.Value);
         etcdKey[8] = (byte)'_';
@@ -93,8 +128,10 @@ public sealed class KvHash
         Value = Crc32C.Append(Value, stored);
     }
 
-    private bool Counts(ReadOnlySpan<byte> key, ItemRevision revision, bool isTombstone) =>
-        !isTombstone
-        && _view.TryGet(key, _anyKept ? Revision : _view.Compacted, out var version)
-        && version.Modified == revision;
+    private bool Counts(ItemRevision revision, ReadOnlySpan<byte> stored, out bool isTombstone)
+    {
+        var key = stored[KeyValueWire.KeyOf(stored, out isTombstone)];
+        return revision.Main > _view.Compacted
+            || (!isTombstone && _view.TryGet(key, _anyKept ? Revision : _view.Compacted, out var version) && version.Modified == revision);
+    }
 }

@@ -91,11 +91,13 @@ public sealed class MvccView : MvccReader, IDisposable
     }
 
     /// <summary>Starts etcd's hash of the key space at a revision in [Compacted, Current]; zero means the current revision.</summary>
-    public KvHash BeginHash(Revision at)
+    /// <param name="at">The revision.</param>
+    /// <param name="isForMembers">Leaves out the record of a bump, which members of earlier releases do not have.</param>
+    public KvHash BeginHash(Revision at, bool isForMembers = false)
     {
         var revision = at == Revision.Zero ? Current : at;
         Check.That(revision >= Compacted && revision <= Current, "the hashed revision is between the compacted and the current one");
-        return new KvHash(this, _store, revision);
+        return new KvHash(this, _store, revision, isForMembers ? Revision.Zero : StoredRevisions.ReadBump(_store));
     }
 
     public void Dispose()

@@ -58,7 +58,7 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record TransferLeadership(MemberId Target) : NodeRequest(NodeLane.Consensus);
 
     /// <summary>Computes the hash of the key space at a revision (zero: the current one). The answer is this member's HashKVResponse.</summary>
-    public sealed record HashKv(Revision At) : NodeRequest(NodeLane.Background);
+    public sealed record HashKv(Revision At, bool IsForMembers = false) : NodeRequest(NodeLane.Background);
 
     /// <summary>
     /// Copies the store with all data that this member has applied. There can be at most <see cref="NodeOptions.StoreCopiesMax"/>
@@ -68,12 +68,6 @@ public abstract record NodeRequest(NodeLane Lane)
 
     /// <summary>Returns a copy that the caller no longer needs or waits for. There is no answer; if the lane is full, send the request again.</summary>
     public sealed record GiveBackCopy(StoreCopy Copy) : NodeRequest(NodeLane.Background);
-
-    /// <summary>
-    /// The hash of the whole state at an entry that asked for it (zero: the last such entry). The answer is a StateHash, or empty if this
-    /// run has not applied that entry.
-    /// </summary>
-    public sealed record HashState(ulong Id) : NodeRequest(NodeLane.Background);
 
     /// <summary>Sends the store to a member that expects it for a repair. There is no answer.</summary>
     public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);

@@ -158,6 +158,8 @@ public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedByt
     /// <summary>See <see cref="Lessor.LargestKeyBytes"/>.</summary>
     public long LargestLeaseBytes { get; init; }
 
+    public System.Collections.Immutable.ImmutableArray<StateMark> Marks { get; init; } = [];
+
     public bool IsNamedCorrupt(MemberId member) => AlarmTable.Names(Alarms, member);
 
     /// <summary>True if the member must not pass its data on: see <see cref="AlarmTable.Suspects"/>.</summary>

@@ -67,8 +67,11 @@ public enum PeerFeatures
     /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
     CatchUpReports = 16,
 
+    /// <summary>A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.</summary>
+    ComparedTables = 64,
+
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports,
+    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | ComparedTables,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

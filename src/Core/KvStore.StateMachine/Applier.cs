@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
@@ -67,6 +68,9 @@ public sealed class Applier
 
     /// <summary>Users and roles, including changes in the current batch.</summary>
     public AuthTable Auth => _auth.Table;
+
+    /// <summary>The last marks since the store was opened, the oldest first.</summary>
+    public ImmutableArray<StateMark> Marks { get; private set; } = [];
 
     /// <summary>The number of operations since the store was opened.</summary>
     public ApplyCounts Counts => new(_writer.Counts, _txns.Reads, _txns.Compound, _leasesGranted, _leasesRevoked);
@@ -163,9 +167,21 @@ public sealed class Applier
                 return _limits.ApplySet(command.Kind, command.Operation, _response.Body);
             case CommandKind.LimitRemove:
                 return _limits.ApplyRemove(command.Operation);
+            case CommandKind.MemberAttributes when Protocol.Commands.MemberAttributes.Parser.TryParse(command.Operation, out var attributes):
+                ApplyAttributes(attributes);
+                return null;
             default:
                 return AuthApplier.Handles(command.Kind) ? _auth.Apply(command, index, _response.Body) : _cluster.Apply(command);
         }
+    }
+
+    private void ApplyAttributes(Protocol.Commands.MemberAttributes attributes)
+    {
+        _cluster.ApplyAttributes(attributes);
+        if (attributes.AuthAlignment is { } alignment)
+            _auth.Align(alignment);
+        if (attributes.HashState != 0)
+            Marks = new StateMark(attributes.HashState, _writer.Current, _writer.Compacted, Auth, Alarms, Cluster.Members, Leases.CopyTtls()).After(Marks);
     }
 
     private static EtcdError? Counted(EtcdError? error, ref long count)

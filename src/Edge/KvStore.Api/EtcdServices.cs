@@ -42,8 +42,9 @@ public sealed class EtcdServices : IDisposable
         var obstacles = new WriteObstacles(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
-        Corruption = new CorruptionCheck(node, nodeCalls, peers, measures.HashOfRevision, options);
-        PeerCalls = new PeerCalls(leader, leases, Corruption, promotion, progress);
+        Comparison = new MemberComparison(node, nodeCalls, peers, new StateAnswers(node, nodeCalls, measures.HashOfRevision, options.Time), options.Time);
+        Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options.Time);
+        PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress);
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security, options.Refusals);
@@ -84,6 +85,8 @@ public sealed class EtcdServices : IDisposable
 
     /// <summary>Answers the calls of other members, which the peer transport passes on.</summary>
     public PeerCalls PeerCalls { get; }
+
+    public MemberComparison Comparison { get; }
 
     public CorruptionCheck Corruption { get; }
 

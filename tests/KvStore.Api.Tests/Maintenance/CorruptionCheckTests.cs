@@ -6,7 +6,7 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>C15: a member whose data differs is named by an alarm, and nobody else.</summary>
+/// <summary>C15: a member whose data differs is named by an alarm, and nobody else. The others are of a release that compares only keys.</summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
     private static readonly MemberId Other = new(0xB);
@@ -24,7 +24,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
         _check = _host.Services.Corruption;
-        _check.OnCorrupt = _told.Add;
+        _check.OnCorrupt = (member, _) => _told.Add(member);
     }
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
@@ -35,7 +35,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: _own.Hash, third: _own.Hash);
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().BeEmpty();
-        (await _check.IsSoundAsync(default)).Should().BeTrue();
+        (await _check.CheckSelfAsync(default)).Should().BeNull();
     }
 
     [Fact]
@@ -118,7 +118,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     public async Task Start_AnotherDiffersFromTheMajority_IsSound()
     {
         Answer(other: _own.Hash, third: _own.Hash + 1);
-        (await _check.IsSoundAsync(default)).Should().BeTrue();
+        (await _check.CheckSelfAsync(default)).Should().BeNull();
     }
 
     [Fact]
@@ -127,7 +127,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: null, third: _own.Hash + 1, compacted: 9);
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().BeEmpty();
-        (await _check.IsSoundAsync(default)).Should().BeTrue();
+        (await _check.CheckSelfAsync(default)).Should().BeNull();
     }
 
     /// <summary>A member that has not applied the compaction yet is compared at the next check.</summary>
@@ -164,7 +164,7 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     public async Task Start_AnotherDiffers_IsNotSound()
     {
         Answer(other: null, third: _own.Hash + 1);
-        (await _check.IsSoundAsync(default)).Should().BeFalse();
+        (await _check.CheckSelfAsync(default)).Should().Be(new Difference(_host.Member.Status.Self, Third, "keys", Record: null));
     }
 
     /// <summary>M21: a member of etcd 3.5 stops when it is asked for this; here nothing is raised.</summary>

@@ -59,7 +59,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public long RetainedBytes { get; set; }
 
-    public AppliedStatus Applied => new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count) { Counts = _applier.Counts };
+    public AppliedStatus Applied => new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count) { Counts = _applier.Counts, Marks = _applier.Marks };
 
     public AuthTable Auth => _applier.Auth;
 
@@ -102,6 +102,9 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public Action<Proposal[]>? OnGroup { get; set; }
 
+    /// <summary>These apply each command before this member does.</summary>
+    public InstantNode[] Followers { get; set; } = [];
+
     /// <summary>Applies a command of this member's own.</summary>
     public void Apply(CommandKind kind, Google.Protobuf.IMessage request, Caller caller = default)
     {
@@ -128,6 +131,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
             return false;
         AtNextProposal?.Invoke();
         AtNextProposal = null;
+        Array.ForEach(Followers, follower => follower.TryPropose(default, command));
         lock (_lock)
         {
             Proposals++;

@@ -61,7 +61,7 @@ public sealed class CorruptMemberTests : IDisposable
         _members[2].Start();
         await _members[2].Process.WaitForExitAsync(TimeSpan.FromSeconds(30));
         _members[2].Process.ExitCode.Should().Be(1);
-        _members[2].Process.Errors.Should().Contain("found data inconsistency with peers");
+        _members[2].Process.Errors.Should().Contain("found data inconsistency with peers").And.Contain("key7 at revision 9");
         using var client = Client(_members[0]);
         await client.Kv.PutAsync(Put("k", "v"));
     }

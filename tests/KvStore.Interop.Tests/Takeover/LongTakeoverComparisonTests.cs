@@ -49,14 +49,13 @@ public sealed class LongTakeoverComparisonTests
         cluster.Members.Find(Raised)!.Process.Errors.AsSpan().Count("different states").Should().Be(5, "the third had time to come");
     }
 
-    /// <summary>One has another value, and one another password.</summary>
     [Fact]
     public async Task Members_WithoutAMajority_RaiseTheAlarm_AndReplaceNothing()
     {
         Assert.SkipUnless(IsLongRun, "needs KVSTORE_TAKEOVERS");
         using var cluster = await StoppedAsync(behind: 0);
         await ChangeAsync(cluster, "m1", Value, "THE");
-        await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
+        await ChangeAsync(cluster, "m2", Value, "ONE");
         await cluster.StartAllAsync(Checkout.Server);
         await UntilAsync(() => cluster.Members.Exists(Raised), () => cluster.Members[0].Process.Errors);
 

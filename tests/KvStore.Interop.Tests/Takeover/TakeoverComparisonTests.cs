@@ -30,19 +30,19 @@ public sealed class TakeoverComparisonTests
         (await client.Kv.RangeAsync(Key)).Kvs.Single().Value.ToStringUtf8().Should().Be(Value);
         await client.Kv.PutAsync(TakeoverLoad.Put("after"));
         var kept = cluster.PathOf("m3/member/snap/kvstore/db-1");
-        odd.Process.Errors.Should().Contain($"\"old-store\":\"{kept}\"");
+        odd.Process.Errors.Should().Contain($"\"old-store\":\"{kept}\"").And.Contain("differ in the table keys, first in the record key at revision 2");
         await odd.KillAsync();
         await cluster.Start(2, Checkout.Server).UntilReadyAsync();
         cluster.Members[2].Process.Errors.Should().Contain("initial corruption checking passed");
         Directory.GetFiles(kept, "*.sst").Should().NotBeEmpty();
     }
 
-    /// <summary>The first member is behind, and so receives the store of the second, which has another password.</summary>
+    /// <summary>The first member is behind, and so receives the store of the second, which has another value.</summary>
     [Fact]
     public async Task DamagedLeader_AndItsCopy_DoNotOutvoteTheSoundMember()
     {
         using var cluster = await StoppedAsync(behind: 1);
-        await ChangeAsync(cluster, "m2", "$2a$04$", "$2b");
+        await ChangeAsync(cluster, "m2", Value, "THE");
         await Task.WhenAll(Enumerable.Range(0, 2).Select(member => UntilLoggedAsync(cluster.Start(member, Checkout.Server), Compared)));
         var sound = cluster.Start(2, Checkout.Server);
         await UntilAsync(() => Raised(sound) || Fetched(sound), () => sound.Process.Errors);

@@ -212,7 +212,8 @@ internal sealed class KvServer : IAsyncDisposable
         _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
-        var comparison = new TakeoverComparison(_node, _services.Calls, _network, NodeSetup.AsGiven(_options), _logger);
+        _services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(new OsFileSystem(), NodeSetup.AsGiven(_options));
+        var comparison = new TakeoverComparison(_node, _services.Comparison, _network, _logger);
         comparison.AnswerPeers();
         var isUncompared = TakeoverFiles.IsUncompared(new OsFileSystem(), NodeSetup.AsGiven(_options));
 

@@ -16,8 +16,8 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
         if (!settings.ChecksAtStart)
             return;
         logger.Info("starting initial corruption check", ("member-id", node.Status.Self.ToString()));
-        if (!await _check.IsSoundAsync(stopping).ConfigureAwait(false))
-            throw new StartException($"{node.Status.Self} found data inconsistency with peers");
+        if (await _check.CheckSelfAsync(stopping).ConfigureAwait(false) is { } difference)
+            throw new StartException($"{node.Status.Self} found data inconsistency with peers: {difference}");
         logger.Info("initial corruption checking passed; no corruption", ("member-id", node.Status.Self.ToString()));
     }
 
@@ -25,6 +25,7 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
     public void Start(CancellationToken stopping)
     {
         (_check.OnCorrupt, _check.OnChecked) = (LogCorrupt, LogChecked);
+        services.Comparison.OnAligned = LogAligned;
         if (settings.RetainedTime > TimeSpan.Zero)
             Keep("automatic compaction", Compaction(CompactionLog.ByTime(logger, settings.RetainedTime)).RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping));
         if (settings.RetainedRevisions > 0)
@@ -35,12 +36,18 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
             Keep("the corruption check of compactions", _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping));
     }
 
-    private void LogCorrupt(MemberId corrupt) => logger.Fail(
+    private void LogCorrupt(MemberId corrupt, Difference difference) => logger.Fail(
         null,
         corrupt.IsNone
             ? "members have different data and no majority agrees; raised the CORRUPT alarm"
             : "found a member with different data; raised the CORRUPT alarm",
-        ("member", corrupt.ToString()));
+        ("member", corrupt.ToString()), ("difference", difference.ToString()));
+
+    private void LogAligned(IReadOnlyList<string> users) => logger.Warn(
+        users.Count == 0
+            ? "members had different revisions of authentication, and nothing else differs; all take the highest"
+            : "members had different hashes of these users' passwords, as etcd 3.4 leaves them; all take the majority's, or else the leader's",
+        ("users", users));
 
     /// <summary>With etcd's lines.</summary>
     private void LogChecked(CorruptionCheckRun run)

@@ -6,7 +6,8 @@ namespace KvStore.Mvcc;
 
 /// <summary>
 /// The records of the <c>m</c> table that this project reads at the start. Numbers are 8 bytes big-endian. <c>m</c>consistent:
-/// index and term of the last applied entry · <c>m</c>scheduled, <c>m</c>finished: revisions of compactions.
+/// index and term of the last applied entry · <c>m</c>scheduled, <c>m</c>finished: revisions of compactions · <c>m</c>bump: the revision that a
+/// restore raised the store to.
 /// </summary>
 public static class MetaRecords
 {
@@ -15,6 +16,8 @@ public static class MetaRecords
     internal static ReadOnlySpan<byte> ScheduledKey => "mscheduled"u8;
 
     internal static ReadOnlySpan<byte> FinishedKey => "mfinished"u8;
+
+    internal static ReadOnlySpan<byte> BumpKey => "mbump"u8;
 
     /// <summary>Stores the index and term of the last applied entry, in the same batch as the entry's data (M1).</summary>
     public static void PutConsistent(StoreBatch batch, LogIndex index, Term term)

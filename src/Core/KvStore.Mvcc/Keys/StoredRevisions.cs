@@ -56,6 +56,15 @@ public static class StoredRevisions
             MetaRecords.PutRevision(batch, MetaRecords.FinishedKey, finished);
     }
 
+    /// <summary>The revision of <see cref="PutBump"/>; zero if there is none.</summary>
+    public static Revision ReadBump(IOrderedStore store) => MetaRecords.ReadRevision(store, MetaRecords.BumpKey);
+
+    /// <summary>
+    /// Notes the revision that a restore has raised the store to. etcd's file has an empty record there, which only the next bump removes.
+    /// It means nothing, but it is part of etcd's hash.
+    /// </summary>
+    public static void PutBump(StoreBatch batch, Revision raisedTo) => MetaRecords.PutRevision(batch, MetaRecords.BumpKey, raisedTo);
+
     /// <summary>
     /// Adds a revision from another source. The pair is stored unchanged, so that hashes stay equal. Returns the reason if the
     /// revision is invalid; otherwise null and the lease of the pair.

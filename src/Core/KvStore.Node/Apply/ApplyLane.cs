@@ -205,20 +205,6 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 
         _cluster = _applier.Cluster;
         ReportFacts();
-        if (_applier.LastCommand == CommandKind.MemberAttributes && reply.Error is null)
-            HashStateIfAsked(entry);
-    }
-
-    private void HashStateIfAsked(in LogEntry entry)
-    {
-        if (!CommandFields.TryRead(entry.Data.Span, out var command)
-            || Protocol.Commands.MemberAttributes.Parser.ParseFrom(command.Operation).HashState is not (> 0 and var id))
-        {
-            return;
-        }
-
-        Commit(hashesAs: id);
-        _trace.Emit(new TraceEvent(TraceKind.ApplyStarted));
     }
 
     private void ReportFacts()
@@ -230,8 +216,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _onFacts?.Invoke(facts);
     }
 
-    /// <param name="hashesAs">If not zero, the new state is hashed under this ID. That begins before any caller hears of the entry.</param>
-    private void Commit(ulong hashesAs = 0)
+    private void Commit()
     {
         if (_pendingEntries == 0)
             return;
@@ -240,8 +225,6 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         var bytes = _applier.BatchBytes;
         var committed = _applier.Commit();
         _store.Publish(_applier);
-        if (hashesAs != 0)
-            _to.Background.Post(new BackgroundMessage.HashState(hashesAs, TableHash.Of(_applier, _store.Current.Store, _meter), _store.Current.Mvcc.OpenView()));
         // Send the events before the answers, so that a watch created after an answer misses no event.
         _events.Send(committed, bytes);
         foreach (ref readonly var answer in System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_answers))

@@ -69,6 +69,7 @@ internal sealed class PublishedStore(OpenStore store)
             Index = writer.Memory,
             LeaseBytes = applier.Leases.MemoryBytes,
             LargestLeaseBytes = applier.Leases.LargestKeyBytes,
+            Marks = applier.Marks,
         };
         Announce(applier);
         _auth = applier.Auth;

@@ -110,9 +110,6 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 _replaced.Add((replaced.Before, GraceTicks()));
                 _store = replaced.Now;
                 break;
-            case BackgroundMessage.HashState state:
-                _hashes.States.Add(state.Id, state.Tables, state.View);
-                break;
             case BackgroundMessage.Ask asked:
                 Answer(asked.Id, asked.Request);
                 break;
@@ -130,10 +127,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         switch (request)
         {
             case NodeRequest.HashKv hash:
-                _hashes.Add(id, hash.At);
-                break;
-            case NodeRequest.HashState state:
-                _hashes.States.Answer(id, state.Id);
+                _hashes.Add(id, hash);
                 break;
             case NodeRequest.SendStore send:
                 _sender.Begin(send.To, send.Term, _store.Store, _now);

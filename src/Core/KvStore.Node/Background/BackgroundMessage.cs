@@ -1,4 +1,3 @@
-using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Raft;
 
@@ -29,9 +28,6 @@ internal abstract record BackgroundMessage
 
     /// <summary>A snapshot replaced the store. This lane closes the old one when it has no readers left.</summary>
     public sealed record StoreReplaced(OpenStore Now, OpenStore Before) : BackgroundMessage;
-
-    /// <summary>An entry has asked for a hash of the state. This lane hashes the keys in the view, and closes it.</summary>
-    public sealed record HashState(ulong Id, uint Tables, MvccView View) : BackgroundMessage;
 
     public sealed record Ask(RequestId Id, NodeRequest Request) : BackgroundMessage;
 

@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Hashes of the key space that clients requested (HashKV). They are computed one after the other, in small steps.</summary>
+/// <summary>Hashes of the key space that clients or members requested (HashKV). They are computed one after the other, in small steps.</summary>
 /// <remarks>
 /// No compaction ends while an older view is open. So a hash opens its view only when its turn comes, and ends when its caller leaves.
 /// </remarks>
@@ -17,15 +17,12 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     private const int CompactRevisionField = 3;
     private const int HashRevisionField = 4;
 
-    private readonly List<(RequestId Request, Revision At)> _waiting = [];
+    private readonly List<(RequestId Request, NodeRequest.HashKv Hash)> _waiting = [];
     private Job? _running;
 
-    /// <summary>The hashes that members requested from each other. They advance with the same steps.</summary>
-    public StateHashes States { get; } = new(replies);
+    public bool HasWork => _running is not null || _waiting.Count > 0;
 
-    public bool HasWork => _running is not null || _waiting.Count > 0 || States.HasWork;
-
-    public void Add(RequestId request, Revision at)
+    public void Add(RequestId request, NodeRequest.HashKv hash)
     {
         if (_waiting.Count >= options.WaitingHashesMax)
             _waiting.RemoveAll(waiting => !options.Applier.IsAwaitedHere(waiting.Request));
@@ -35,21 +32,20 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
             return;
         }
 
-        _waiting.Add((request, at));
+        _waiting.Add((request, hash));
         replies.Prolong(request);
     }
 
     /// <summary>Continues the first hash by one step.</summary>
     public void Advance(MvccStore store)
     {
-        States.Advance(options.HashRevisionsMax, options.HashBytesMax);
         if (_running is not null && !options.Applier.IsAwaitedHere(_running.Request))
             EndRunning();
         while (_running is null && _waiting is [var next, ..])
         {
             _waiting.RemoveAt(0);
             if (options.Applier.IsAwaitedHere(next.Request))
-                _running = Begin(next.Request, next.At, store);
+                _running = Begin(next.Request, next.Hash, store);
         }
 
         if (_running is null || !_running.Hash.Next(options.HashRevisionsMax, options.HashBytesMax))
@@ -58,21 +54,17 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
         EndRunning();
     }
 
-    public void Close()
-    {
-        States.Close();
-        EndRunning();
-    }
+    public void Close() => EndRunning();
 
     /// <summary>Null if the request was refused.</summary>
-    private Job? Begin(RequestId request, Revision at, MvccStore store)
+    private Job? Begin(RequestId request, NodeRequest.HashKv hash, MvccStore store)
     {
-        var view = store.OpenView();
+        var (at, view) = (hash.At, store.OpenView());
         var error = at > view.Current ? EtcdErrors.FutureRevision
             : at > Revision.Zero && at < view.Compacted ? EtcdErrors.Compacted
             : null;
         if (error is null)
-            return new Job(request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero));
+            return new Job(request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero, hash.IsForMembers));
         replies.Complete(request, new Reply { Request = request, Error = error, Revision = view.Current });
         view.Dispose();
         return null;

@@ -91,6 +91,21 @@ internal sealed class AuthApplier
         }
     }
 
+    /// <summary>A later revision means that the users have changed since the comparison. An old password must not come back then.</summary>
+    public void Align(AuthAlignment alignment)
+    {
+        var revision = new AuthRevision(alignment.Revision);
+        if (Table.Revision > revision)
+            return;
+        foreach (var (name, hash) in alignment.PasswordHashes)
+        {
+            if (Table.FindUser(name) is { } user)
+                Become(new AuthUser(name, hash.ToByteArray(), user.HasNoPassword, user.Roles));
+        }
+
+        Become(Table.At(revision));
+    }
+
     private EtcdError? Enable()
     {
         if (Table.IsEnabled)

@@ -65,14 +65,11 @@ internal sealed class ClusterApplier
         State = State with { Members = settled };
     }
 
-    /// <summary>Applies commands about members' attributes, the cluster version and downgrades.</summary>
+    /// <summary>Applies commands about the cluster version and downgrades.</summary>
     public EtcdError? Apply(in CommandFields command)
     {
         switch (command.Kind)
         {
-            case CommandKind.MemberAttributes when MemberAttributes.Parser.TryParse(command.Operation, out var attributes):
-                ApplyAttributes(attributes);
-                return null;
             case CommandKind.ClusterVersion when ClusterVersion.Parser.TryParse(command.Operation, out var version):
                 ApplyVersion(version.Version);
                 return null;
@@ -86,7 +83,7 @@ internal sealed class ClusterApplier
     }
 
     /// <summary>A member publishes its name and client URLs. If it was removed in the meantime, the command has no effect (C1).</summary>
-    private void ApplyAttributes(MemberAttributes attributes)
+    public void ApplyAttributes(MemberAttributes attributes)
     {
         if (attributes.History != 0 && State.History == 0)
             SetHistory(attributes.History);

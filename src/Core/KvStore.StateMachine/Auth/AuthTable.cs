@@ -82,6 +82,8 @@ public sealed class AuthTable
 
     internal AuthTable Disabled() => new(isEnabled: false, Revision.Next, _users, _roles);
 
+    internal AuthTable At(AuthRevision revision) => new(IsEnabled, revision, _users, _roles);
+
     internal AuthTable WithUser(AuthUser user) => new(IsEnabled, Revision.Next, _users.SetItem(user.Name, user), _roles);
 
     internal AuthTable WithoutUser(string name) => new(IsEnabled, Revision.Next, _users.Remove(name), _roles);

@@ -237,6 +237,19 @@ public sealed class Lessor
         }
     }
 
+    /// <summary>In no order.</summary>
+    internal List<(LeaseId Id, long TtlSeconds)> CopyTtls()
+    {
+        var leases = new List<(LeaseId, long)>(Count);
+        for (var place = 0; place < _leases.PlacesUsed; place++)
+        {
+            if (!_leases[place].Id.IsNone)
+                leases.Add((_leases[place].Id, _leases[place].TtlSeconds));
+        }
+
+        return leases;
+    }
+
     // Changes by applied entries.
 
     internal void Grant(LeaseId lease, long ttlSeconds, Instant now)

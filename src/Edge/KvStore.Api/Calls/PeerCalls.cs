@@ -12,11 +12,11 @@ public sealed class PeerCalls
 {
     private readonly LeaderCalls _leader;
     private readonly LeaderLeases _leases;
-    private readonly CorruptionCheck _hashes;
+    private readonly StateAnswers _hashes;
     private readonly PromotionCalls _promotion;
     private readonly ClusterProgress _progress;
 
-    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, CorruptionCheck hashes, PromotionCalls promotion, ClusterProgress progress)
+    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, StateAnswers hashes, PromotionCalls promotion, ClusterProgress progress)
     {
         _leader = leader;
         _leases = leases;
@@ -28,8 +28,9 @@ public sealed class PeerCalls
     /// <summary>The names of the calls that this type answers.</summary>
     public static IReadOnlyList<string> Methods { get; } =
     [
-        LeaderLeases.KeepAliveMethod, LeaderLeases.KeepAlivesMethod, LeaderLeases.TimeToLiveMethod, CorruptionCheck.Method, PromotionCalls.Method,
+        LeaderLeases.KeepAliveMethod, LeaderLeases.KeepAlivesMethod, LeaderLeases.TimeToLiveMethod, PromotionCalls.Method,
         ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod,
+        StateAnswers.KeysMethod, StateAnswers.StateMethod, StateAnswers.RecordsMethod,
     ];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
@@ -42,7 +43,8 @@ public sealed class PeerCalls
             // A promotion that is under way may succeed under the next leader, so its answer is awaited.
             PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
             ClusterProgress.Method => await _leader.AnswerAsync(() => _progress.AnswerAsync(request)).ConfigureAwait(false),
-            CorruptionCheck.Method => await _hashes.AnswerAsync(request, cancellationToken).ConfigureAwait(false),
+            StateAnswers.KeysMethod or StateAnswers.StateMethod or StateAnswers.RecordsMethod =>
+                await _hashes.AnswerAsync(method, request, cancellationToken).ConfigureAwait(false),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };

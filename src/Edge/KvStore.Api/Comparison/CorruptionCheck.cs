@@ -1,0 +1,102 @@
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// Compares the members from time to time. At the start, a member with different keys does not serve. Later, the leader raises the CORRUPT
+/// alarm for a member that differs from a majority. The cluster then refuses writes, and that member also reads, until an operator clears
+/// the alarm (C15).
+/// </summary>
+public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
+{
+    private Revision _checkedCompaction;
+
+    /// <summary>Called for each member that an alarm is raised for; with none if members differ and no majority agrees.</summary>
+    public Action<MemberId, Difference>? OnCorrupt { get; set; }
+
+    /// <summary>Called after each comparison of the leader, whatever it has found.</summary>
+    public Action<CorruptionCheckRun>? OnChecked { get; set; }
+
+    /// <summary>Why this member must not serve: another one has different keys, and no majority agrees with this one. Null if it may.</summary>
+    public async Task<Difference?> CheckSelfAsync(CancellationToken stopping)
+    {
+        var verdict = await comparison.CompareKeysAsync(Revision.Zero, stopping).ConfigureAwait(false);
+        stopping.ThrowIfCancellationRequested();
+        return verdict?.Corrupt.Any(member => member.IsNone || member == node.Status.Self) == true
+            ? await comparison.FindAsync(verdict, node.Status.Self, stopping).ConfigureAwait(false)
+            : null;
+    }
+
+    /// <summary>Runs the check until cancelled. Only the leader compares.</summary>
+    /// <param name="interval">--corrupt-check-time or --compact-hash-check-time.</param>
+    /// <param name="ofCompactions">True: compare only the keys at the last compaction, once per compaction.</param>
+    /// <param name="stopping">Ends the check.</param>
+    public async Task RunAsync(TimeSpan interval, bool ofCompactions, CancellationToken stopping)
+    {
+        using var timer = new PeriodicTimer(interval, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+            {
+                if (node.Status.IsLeader && (!ofCompactions || HasNewCompaction()))
+                    await CheckAsync(ofCompactions, stopping).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            // The server is stopping.
+        }
+    }
+
+    /// <summary>Whether there was a compaction since the last comparison.</summary>
+    internal bool HasNewCompaction() => Compacted() > _checkedCompaction;
+
+    /// <summary>Compares once, and raises the alarm for members that differ.</summary>
+    internal async Task CheckAsync(bool atCompaction, CancellationToken stopping)
+    {
+        var started = time.GetTimestamp();
+        var verdict = await CompareAsync(atCompaction, stopping).ConfigureAwait(false);
+        stopping.ThrowIfCancellationRequested();
+        var (compared, others) = ((verdict?.States.Count ?? 1) - 1, node.Status.Members.Count - 1);
+        // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
+        // It counts as done only if another member could be compared, or if there is none.
+        if (atCompaction && verdict is { Corrupt: not [{ IsNone: true }] } && (compared > 0 || others == 0))
+            _checkedCompaction = verdict.Revision;
+        // The alarms come first, because the search for the records takes time.
+        var raised = new List<MemberId>();
+        foreach (var corrupt in verdict?.Corrupt ?? [])
+        {
+            if (!node.Applied.IsNamedCorrupt(corrupt) && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
+                raised.Add(corrupt);
+        }
+
+        foreach (var corrupt in raised)
+            OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));
+        OnChecked?.Invoke(new CorruptionCheckRun(atCompaction, verdict?.Revision ?? Revision.Zero, compared, Math.Max(others - compared, 0), time.GetElapsedTime(started)));
+    }
+
+    private async Task<Verdict?> CompareAsync(bool atCompaction, CancellationToken stopping)
+    {
+        if (!atCompaction && !comparison.HasOlderMember)
+            return await comparison.CompareStateAsync(mark: 0, countsCopies: true, stopping).ConfigureAwait(false);
+        // Confirms that this member still leads. An old leader would compare outdated data.
+        return (await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error is null
+            ? await comparison.CompareKeysAsync(atCompaction ? Compacted() : Revision.Zero, stopping).ConfigureAwait(false)
+            : null;
+    }
+
+    private Revision Compacted()
+    {
+        using var view = node.OpenView();
+        return view.Compacted;
+    }
+}
+
+/// <summary>One comparison of the members' data.</summary>
+/// <param name="IsOfCompaction">It compared the state at the last compaction.</param>
+/// <param name="Revision">The compared revision; zero if the leader could not hash its own data.</param>
+/// <param name="PeersChecked">The other members whose hash was compared.</param>
+/// <param name="PeersSkipped">The other members that did not answer, were behind, or had compacted further.</param>
+/// <param name="Took">From the start to the last answer.</param>
+public sealed record CorruptionCheckRun(bool IsOfCompaction, Revision Revision, int PeersChecked, int PeersSkipped, TimeSpan Took);

@@ -1,0 +1,87 @@
+using KvStore.Node;
+using KvStore.Primitives;
+using KvStore.Protocol.Commands;
+
+namespace KvStore.Api;
+
+/// <summary>
+/// The vote of one comparison: which members have the same state, and whether they are a majority of the voters. The leader counts like any
+/// other. Learners do not count, because they have copied a leader's data. If a member has sent no tables, only the keys are compared.
+/// </summary>
+public sealed class Verdict
+{
+    private readonly NodeStatus _status;
+    private readonly List<string> _tables = [];
+
+    internal Verdict(NodeStatus status, IReadOnlyDictionary<MemberId, StateHash> states)
+    {
+        (_status, States) = (status, states);
+        var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
+        // A member with other passwords and another revision has missed a change of the users.
+        if (hasTables)
+            _tables.AddRange(Differs(ComparedTables.Passwords) ? [.. ComparedTables.Strict, ComparedTables.AuthRevision] : ComparedTables.Strict);
+        Groups = [.. states.Keys.GroupBy(member => string.Join(' ', PartsOf(member))).Select(static group => group.ToArray())];
+        Majority = Groups.FirstOrDefault(group => IsMajority(group, countsCopies: Groups.Count == 1));
+        HasAllVoters = status.Members.All(member => member.IsLearner || states.ContainsKey(member.Id));
+        IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
+        NeedsAlignment = hasTables && Groups.Count == 1 && (Differs(ComparedTables.Passwords) || Differs(ComparedTables.AuthRevision));
+
+        bool Differs(string table) => states.Values.DistinctBy(state => state.TableHashes.GetValueOrDefault(table)).Count() > 1;
+    }
+
+    /// <summary>The members that were compared, grouped by their state.</summary>
+    public IReadOnlyList<MemberId[]> Groups { get; }
+
+    public MemberId[]? Majority { get; }
+
+    /// <summary>The members that differ from the majority. If members differ and no majority agrees, this is member 0.</summary>
+    public MemberId[] Corrupt => Groups.Count == 1 ? [] : Majority is null ? [MemberId.None] : [.. States.Keys.Except(Majority)];
+
+    public IEnumerable<MemberId> Copies => States.Keys.Where(member => States[member].Copied);
+
+    public bool HasAllVoters { get; }
+
+    /// <summary>True if the whole state of every member was compared.</summary>
+    public bool IsComplete { get; }
+
+    /// <summary>True if only the hashes of passwords differ, or only the revisions of authentication.</summary>
+    public bool NeedsAlignment { get; }
+
+    public Revision Revision => new(States[_status.Self].Revision);
+
+    internal IReadOnlyDictionary<MemberId, StateHash> States { get; }
+
+    /// <summary>The value that a majority has, or else the leader's.</summary>
+    internal string Choose(IReadOnlyDictionary<MemberId, string> values) =>
+        values.Keys.GroupBy(member => values[member]).FirstOrDefault(group => IsMajority(group, countsCopies: false))?.Key
+        ?? values.GetValueOrDefault(_status.Leader, values[_status.Self]);
+
+    /// <summary>Two members that differ, and the first table in which they do.</summary>
+    /// <param name="corrupt">One of <see cref="Corrupt"/>.</param>
+    internal Difference Between(MemberId corrupt)
+    {
+        var (member, other) = Majority is null ? (Groups[0][0], Groups[1][0]) : (corrupt, Majority[0]);
+        return new Difference(member, other, PartsOf(member).Except(PartsOf(other)).First().Table, Record: null);
+    }
+
+    /// <summary>Where members differ, a damaged leader and its copy must not outvote a sound member.</summary>
+    private bool IsMajority(IEnumerable<MemberId> group, bool countsCopies)
+    {
+        var voters = _status.Members.Where(static member => !member.IsLearner).Select(static member => member.Id).ToList();
+        return group.Count(member => voters.Contains(member) && (countsCopies || !States[member].Copied)) > voters.Count / 2;
+    }
+
+    private IEnumerable<(string Table, object Hash)> PartsOf(MemberId member)
+    {
+        var state = States[member];
+        yield return (ComparedTables.Keys, (state.Revision, state.Compacted, state.Keys));
+        foreach (var table in _tables)
+            yield return (table, state.TableHashes.GetValueOrDefault(table));
+    }
+}
+
+/// <summary>Where two members differ. The record is null if one of them could not list the table.</summary>
+public sealed record Difference(MemberId Member, MemberId Other, string Table, string? Record)
+{
+    public override string ToString() => $"{Member} and {Other} differ in the table {Table}" + (Record is null ? "" : $", first in the record {Record}");
+}

@@ -1,0 +1,232 @@
+using System.Text;
+using Google.Protobuf;
+using KvStore.Grpc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Auth;
+using KvStore.Protocol.Commands;
+using KvStore.Protocol.Etcd;
+using KvStore.StateMachine;
+using StatusCode = KvStore.Grpc.StatusCode;
+
+namespace KvStore.Api.Tests;
+
+/// <summary>Three members with real state machines. Each gets its own past, and then all apply what the first one, the leader, proposes.</summary>
+public sealed class MemberComparisonTests : IAsyncLifetime
+{
+    private static readonly MemberId[] Ids = [new(0xA), new(0xB), new(0xC)];
+    private readonly List<(MemberId Member, string Table, string? Record)> _found = [];
+    private readonly List<string> _aligned = [];
+    private readonly List<string> _methods = [];
+    private ApiHost[] _hosts = [];
+    private MemberId _away;
+
+    private ApiHost Leader => _hosts[0];
+
+    public async ValueTask InitializeAsync()
+    {
+        _hosts = await Task.WhenAll(Ids.Select(static _ => ApiHost.StartAsync()));
+        foreach (var (host, id) in _hosts.Zip(Ids))
+            host.Member.Status = host.Member.Status with { Self = id, Members = [.. Ids.Select(static member => new StateMachine.Member { Id = member })] };
+        Leader.Peers.Features = PeerFeatures.All;
+        Leader.Peers.AnswerRequest = async (to, method, request) =>
+        {
+            _methods.Add(method);
+            return to == _away
+                ? throw new GrpcException(StatusCode.Unavailable, "away")
+                : await _hosts[Array.IndexOf(Ids, to)].Services.PeerCalls.AnswerAsync(method, request);
+        };
+        Leader.Services.Corruption.OnCorrupt = (member, difference) => _found.Add((member, difference.Table, difference.Record));
+        Leader.Services.Comparison.OnAligned = _aligned.AddRange;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var host in _hosts)
+            await host.DisposeAsync();
+    }
+
+    [Theory]
+    [InlineData("a b c", "a")]
+    [InlineData("a b b", "b")]
+    [InlineData("a a c", "a")]
+    public async Task Passwords_ThatAloneDiffer_BecomeTheMajoritysOrElseTheLeaders(string hashes, string expected)
+    {
+        Each((member, i) => AddUsers(member, ("alice", hashes.Split(' ')[i]), ("bob", "same")));
+        await CheckAsync();
+        _found.Should().BeEmpty();
+        _aligned.Should().Equal("alice");
+        Hashes("alice").Should().Equal(expected, expected, expected);
+        _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(3, 3, 3);
+    }
+
+    [Fact]
+    public async Task Passwords_OfMoreUsersThanAPageHolds_AreAllAligned()
+    {
+        Each(static (member, i) => AddUsers(member, [.. Enumerable.Range(0, 2100).Select(user => ($"u{user:d4}", $"salt{i}"))]));
+        await CheckAsync();
+        _aligned.Should().HaveCount(2100);
+        Hashes("u2099").Should().Equal("salt0", "salt0", "salt0");
+    }
+
+    [Fact]
+    public async Task Passwords_WhileAMemberIsAway_StayAndRaiseNothing()
+    {
+        Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
+        _away = Ids[2];
+        await CheckAsync();
+        _found.Should().BeEmpty();
+        Hashes("alice").Should().Equal("salt0", "salt1", "salt2");
+    }
+
+    [Fact]
+    public async Task Password_ThatIsChangedDuringTheComparison_DoesNotComeBack()
+    {
+        Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
+        var answer = Leader.Peers.AnswerRequest!;
+        Leader.Peers.AnswerRequest = (to, method, request) =>
+        {
+            if (method == "state-records" && !_methods.Contains(method))
+                Leader.Member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") });
+            return answer(to, method, request);
+        };
+        await CheckAsync();
+        Hashes("alice").Should().Equal("new", "new", "new");
+    }
+
+    [Fact]
+    public async Task Alarm_ThatAnEarlierReleaseRaisedForPasswords_IsCleared()
+    {
+        Each(static (member, i) =>
+        {
+            AddUsers(member, ("alice", $"salt{i}"));
+            member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt });
+        });
+        await CheckAsync();
+        _hosts.SelectMany(static host => host.Member.Applied.Alarms).Should().BeEmpty();
+    }
+
+    /// <summary>Early releases of etcd 3.4 applied changes of users again at each restart.</summary>
+    [Fact]
+    public async Task RevisionsOfAuthentication_ThatAloneDiffer_BecomeTheHighest()
+    {
+        Each(static (member, i) =>
+        {
+            AddUsers(member, ("alice", "same"));
+            for (var again = 0; again < i; again++)
+                member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("same") });
+        });
+        await CheckAsync();
+        _found.Should().BeEmpty();
+        _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(4, 4, 4);
+    }
+
+    [Fact]
+    public async Task WhatMayDifferBetweenSoundMembers_RaisesNothing()
+    {
+        Each(static (member, i) =>
+        {
+            member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 1, TTL = 2 + i });
+            member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 2, TTL = 900 });
+            member.Apply(CommandKind.LeaseCheckpoint, new LeaseCheckpointRequest { Checkpoints = { new LeaseCheckpoint { ID = 2, RemainingTTL = 300 * i } } });
+            member.Apply(CommandKind.ClusterVersion, new ClusterVersion { Version = $"3.{5 + i}" });
+            member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = (AlarmType)(7 + i) });
+            member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
+            foreach (var end in i == 0 ? "xy" : "yx")
+                Grant(member, end.ToString());
+        });
+        (await CheckAsync()).PeersChecked.Should().Be(2);
+        _found.Should().BeEmpty();
+    }
+
+    [Theory]
+    [InlineData("value", "keys", "k2500 at revision 2502")]
+    [InlineData("further key", "keys", "more at revision 3002")]
+    [InlineData("missing lease", "leases", "0000000000000002")]
+    [InlineData("long TTL", "leases", "0000000000000003")]
+    [InlineData("further user", "users", "adam")]
+    [InlineData("permission", "roles", "reader")]
+    [InlineData("missed password", "auth-revision", "revision")]
+    [InlineData("alarm", "alarms", "NOSPACE of 9")]
+    public async Task RealDifference_IsNamedByItsTableAndRecord(string fault, string table, string record)
+    {
+        Each((member, i) =>
+        {
+            var odd = i == 2 ? fault : "";
+            for (var key = 0; key < (table == "keys" ? 3000 : 1); key++)
+                member.Apply(CommandKind.Put, KvServiceTests.Put($"k{key}", odd == "value" && key == 2500 ? "odd" : "v"));
+            if (odd == "further key")
+                member.Apply(CommandKind.Put, KvServiceTests.Put("more", "v"));
+            foreach (var lease in odd == "missing lease" ? [1, 3] : new[] { 3, 2, 1 })
+                member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = odd == "long TTL" && lease == 3 ? 601 : 600 });
+            AddUsers(member, odd == "further user" ? [("adam", "a"), ("alice", "a")] : [("alice", "a")]);
+            if (odd != "missed password")
+                member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") });
+            member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
+            Grant(member, odd == "permission" ? "z" : "m");
+            if (odd == "alarm")
+                member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 9, Alarm = AlarmType.Nospace });
+        });
+        await CheckAsync();
+        _found.Should().Equal((Ids[2], table, record));
+        Leader.Member.Applied.IsNamedCorrupt(Ids[2]).Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task Check_OfSoundMembers_AsksEachOnce()
+    {
+        await CheckAsync();
+        _methods.Should().Equal("state-hash", "state-hash");
+    }
+
+    [Fact]
+    public async Task Check_WithMembersOfAnEarlierRelease_ComparesOnlyTheKeys_AndProposesNothing()
+    {
+        Each(static (member, i) => AddUsers(member, ("alice", $"salt{i}")));
+        Leader.Peers.Features = PeerFeatures.All & ~PeerFeatures.ComparedTables;
+        var proposals = Leader.Member.Proposals;
+        (await CheckAsync()).PeersChecked.Should().Be(2);
+        _methods.Should().Equal("hashkv", "hashkv");
+        Leader.Member.Proposals.Should().Be(proposals);
+    }
+
+    /// <summary>It sends its own state, and takes every further field for a difference.</summary>
+    [Fact]
+    public async Task EarlierRelease_ThatAsksForTheState_GetsTheKeys_AndItsOwnTables()
+    {
+        Leader.Member.Apply(CommandKind.Put, KvServiceTests.Put("k", "v"));
+        var keys = await Leader.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
+        Leader.Member.Apply(CommandKind.MemberAttributes, new MemberAttributes { HashState = 5 });
+        var answer = await Leader.Services.PeerCalls.AnswerAsync("state-hash", new StateHash { Id = 5, Revision = 9, Keys = 1, Tables = 77, Copied = true }.ToByteArray());
+        StateHash.Parser.ParseFrom(answer.Span).Should().Be(new StateHash { Id = 5, Revision = 2, Keys = keys.Hash, Tables = 77 });
+    }
+
+    private static string Base64(string hash) => Convert.ToBase64String(Encoding.ASCII.GetBytes(hash));
+
+    private static void AddUsers(InstantNode member, params (string Name, string Hash)[] users)
+    {
+        foreach (var (name, hash) in users)
+            member.Apply(CommandKind.UserAdd, new AuthUserAddRequest { Name = name, HashedPassword = Base64(hash) });
+    }
+
+    private static void Grant(InstantNode member, string end) => member.Apply(
+        CommandKind.RoleGrantPermission,
+        new AuthRoleGrantPermissionRequest { Name = "reader", Perm = new Permission { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8(end) } });
+
+    private void Each(Action<InstantNode, int> past)
+    {
+        foreach (var (i, host) in _hosts.Index())
+            past(host.Member, i);
+    }
+
+    private IEnumerable<string> Hashes(string user) => _hosts.Select(host => Encoding.ASCII.GetString(host.Member.Auth.FindUser(user)!.PasswordHash.Span));
+
+    private async Task<CorruptionCheckRun> CheckAsync()
+    {
+        var runs = new List<CorruptionCheckRun>();
+        Leader.Member.Followers = [_hosts[1].Member, _hosts[2].Member];
+        Leader.Services.Corruption.OnChecked = runs.Add;
+        await Leader.Services.Corruption.CheckAsync(atCompaction: false, default);
+        return runs.Single();
+    }
+}
