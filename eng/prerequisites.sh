@@ -89,6 +89,14 @@ need_etcd() {
   rm -rf "$state"
 }
 
+# Only Debian 12 has etcd 3.4; conda-forge has it for all.
+need_etcd34() {
+  [ ! -x "$CACHE/etcd-3.4/bin/etcd" ] || return 0
+  command -v micromamba >/dev/null 2>&1 || { say "the test with etcd 3.4 is skipped: install micromamba, or put that etcd into .cache/etcd-3.4/bin"; return 0; }
+  say "fetching etcd 3.4 for the test of a takeover"
+  micromamba create -y -q -p "$CACHE/etcd-3.4" -c conda-forge etcd=3.4 >/dev/null || die "etcd 3.4 could not be downloaded; put it into .cache/etcd-3.4/bin"
+}
+
 # Kubernetes' definitions are in Debian's unstable suite. The file `versions` names the packages.
 fetch_kubernetes_sources() {
   local folder="$CACHE/kubernetes-sources" state="$CACHE/apt" options

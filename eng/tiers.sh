@@ -10,6 +10,7 @@ need_peers() {
   need_minio
   need_helm || say "the tests of the Helm chart are skipped: install helm or micromamba"
   need_etcd
+  need_etcd34
   need_clients
   need_promtool
   [ -z "${KVSTORE_KUBERNETES:-}" ] || need_kubernetes

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Linq;
 using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -46,10 +47,10 @@ public sealed class AlarmTable
 
     /// <summary>
     /// True if the member's data may be wrong. Either a CORRUPT alarm names it, or the only such alarm names no member, because members
-    /// differed and no majority agreed. The alarms must be sorted like <see cref="Alarms"/>.
+    /// differed and no majority agreed.
     /// </summary>
     public static bool Suspects(IReadOnlyList<Alarm> alarms, MemberId member) =>
-        Names(alarms, member) || alarms is [.., { Kind: AlarmKind.Corrupt, Member.IsNone: true }];
+        Names(alarms, member) || (Names(alarms, MemberId.None) && alarms.Count(static alarm => alarm.Kind == AlarmKind.Corrupt) == 1);
 
     /// <summary>
     /// The reason why an alarm forbids a command, or null if it may run. NOSPACE forbids commands that need space. CORRUPT forbids

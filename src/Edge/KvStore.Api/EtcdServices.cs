@@ -67,7 +67,7 @@ public sealed class EtcdServices : IDisposable
         Table.MapGrpcService(Protocol.Lock.Lock.Descriptor, () => [Protocol.Lock.Lock.BindService(new LockService())]);
         Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () => [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, peers, headers))]);
         Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
-        Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [Protocol.Etcd.Auth.BindService(auth)]);
+        Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [auth.BindLogIn(), Protocol.Etcd.Auth.BindService(auth)]);
         var serving = new HealthService(Table.HasService, node, _leaders, obstacles, options);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(serving)]);
         _top = new TopService(node, nodeCalls, _recorder, headers, options);

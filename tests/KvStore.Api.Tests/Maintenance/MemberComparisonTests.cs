@@ -201,6 +201,15 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         StateHash.Parser.ParseFrom(answer.Span).Should().Be(new StateHash { Id = 5, Revision = 2, Keys = keys.Hash, Tables = 77 });
     }
 
+    [Fact]
+    public async Task AlarmOfAnUnknownKind_FromEtcd_IsListed_AndCanBeCleared()
+    {
+        Leader.Member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = (AlarmType)9 });
+        var clear = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = 1, Alarm = (AlarmType)9 };
+        (await Leader.CallAsync<AlarmResponse>("Maintenance/Alarm", clear)).Alarms.Should().Equal(new AlarmMember { MemberID = 1, Alarm = (AlarmType)9 });
+        Leader.Member.Applied.Alarms.Should().BeEmpty();
+    }
+
     private static string Base64(string hash) => Convert.ToBase64String(Encoding.ASCII.GetBytes(hash));
 
     private static void AddUsers(InstantNode member, params (string Name, string Hash)[] users)

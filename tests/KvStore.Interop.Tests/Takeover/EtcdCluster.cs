@@ -25,12 +25,12 @@ internal sealed class EtcdCluster : IDisposable
     public string[] Access => ["--cacert", PathOf("ca.crt"), "--cert", PathOf("root.crt"), "--key", PathOf("root.key"), "--dial-timeout=1m", "--command-timeout=1m"];
 
     /// <summary>Starts etcd. The user "writer" may write everything but users; the certificate is that of root.</summary>
-    public static async Task<EtcdCluster> StartAsync(int members, Func<string, string[]>? flags = null, int? started = null)
+    public static async Task<EtcdCluster> StartAsync(int members, Func<string, string[]>? flags = null, int? started = null, string? program = null)
     {
         var cluster = new EtcdCluster();
         try
         {
-            await cluster.FoundAsync(members, started ?? members, flags ?? (static _ => []));
+            await cluster.FoundAsync(program ?? Checkout.Etcd, members, started ?? members, flags ?? (static _ => []));
             return cluster;
         }
         catch
@@ -166,7 +166,7 @@ internal sealed class EtcdCluster : IDisposable
 
     private static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
 
-    private async Task FoundAsync(int members, int started, Func<string, string[]> flags)
+    private async Task FoundAsync(string program, int members, int started, Func<string, string[]> flags)
     {
         await TestCertificates.MakeAsync(_folder.Path, "ca");
         await TestCertificates.MakeAsync(_folder.Path, "member", "member", "localhost,127.0.0.1");
@@ -177,7 +177,7 @@ internal sealed class EtcdCluster : IDisposable
         });
         Members.AddRange(ServerProcess.Cluster(
             Checkout.Etcd, _folder.Path, members, "https", name => [.. tls, "--bcrypt-cost=4", "--strict-reconfig-check=false", .. flags(PathOf(name))]));
-        await Task.WhenAll(Enumerable.Range(0, started).Select(member => Start(member, Checkout.Etcd).UntilReadyAsync()));
+        await Task.WhenAll(Enumerable.Range(0, started).Select(member => Start(member, program).UntilReadyAsync()));
         using var client = Client(user: null, Members[0]);
         foreach (var name in new[] { "root", "writer" })
         {

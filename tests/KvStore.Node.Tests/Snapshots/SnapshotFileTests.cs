@@ -98,7 +98,7 @@ public sealed class SnapshotFileTests
         ends.Distinct().Should().ContainSingle();
     }
 
-    /// <summary>Go's strings are bytes: a file may have users and roles whose names are no text. Two of them could be one name here.</summary>
+    /// <summary>The store has only names that are text: two others could be one name here. The import spells them first.</summary>
     [Theory]
     [InlineData("0A02CF80", "CF80", true, true)] // name "π"
     [InlineData("0A01FF", "FF", false, false)]

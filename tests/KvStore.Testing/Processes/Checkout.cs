@@ -17,6 +17,9 @@ public static class Checkout
     /// <summary>The distribution's older etcdctl: one more client that must work.</summary>
     public static string OldEtcdctl => Peer("KVSTORE_ETCD_OLD_DIR", ".cache/etcd-old/usr/bin", "etcdctl");
 
+    /// <summary>The server of etcd 3.4, which gives a directory its past. It is missing on a machine without micromamba.</summary>
+    public static string Etcd34 => Path.Combine(Root, ".cache/etcd-3.4/bin/etcd");
+
     /// <summary>Prometheus' own checker of alert rules.</summary>
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 

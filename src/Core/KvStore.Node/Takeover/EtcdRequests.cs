@@ -75,11 +75,18 @@ internal static class EtcdRequests
             throw EtcdRefusals.OfEntry(entry.Index, "has a password that is not hashed, as etcd 3.4 logs it");
 
         var caller = new ByteWriter(32);
-        new StateMachine.Caller(Encoding.UTF8.GetString(header.Bytes(2)), new AuthRevision(header.Number(3))).WriteTo(caller);
+        new StateMachine.Caller(NameText.Of(header.Bytes(2)), new AuthRevision(header.Number(3))).WriteTo(caller);
         // A revocation without an ID would count as an expiry, whose permission is not checked.
         var id = new RequestId(Math.Max(header.Number(1), 1));
         var command = new ByteWriter(operation.Length + 64);
-        CommandWriter.Write(command, id, caller.WrittenSpan, kind, kind == CommandKind.LeaseGrant ? WithLeastTtl(fields, options) : operation);
+        CommandWriter.Write(command, id, caller.WrittenSpan, kind, kind switch
+        {
+            CommandKind.LeaseGrant => WithLeastTtl(fields, options),
+            // The first field is a name. The second is a role, or a password that is not used.
+            CommandKind.UserAdd or CommandKind.UserChangePassword or CommandKind.UserGrantRole or CommandKind.UserRevokeRole => NameText.In(operation, 1, 2),
+            >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => NameText.In(operation, 1),
+            _ => operation,
+        });
         return command.ToArray();
     }
 
@@ -130,8 +137,8 @@ internal static class EtcdRequests
     {
         if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
             return false;
-        // The password of a user with the option "no password" is neither hashed nor used.
-        return kind == CommandKind.UserChangePassword || !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
+        // A password is neither hashed nor used if the change brings a hash too, or if the new user has the option "no password".
+        return kind == CommandKind.UserChangePassword ? request.Bytes(3).IsEmpty : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
     }
 
     /// <summary>etcd raises a short TTL when it applies a grant; KvStore does it before the log.</summary>

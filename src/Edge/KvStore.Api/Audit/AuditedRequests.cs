@@ -28,6 +28,7 @@ internal static class AuditedRequests
         MessageParser<RangeRequest> => line.Operation(OpKind.Range, request),
         MessageParser<DeleteRangeRequest> => line.Operation(OpKind.DeleteRange, request),
         MessageParser<TxnRequest> => line.Operation(OpKind.Txn, request),
+        MessageParser<AuthenticateRequest> => line.Message(Parse(type, NameText.In(request, AuthenticateRequest.NameFieldNumber))),
         _ => line.Message(Parse(type, request)),
     };
 

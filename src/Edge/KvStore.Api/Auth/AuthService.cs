@@ -21,7 +21,14 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
 
     private readonly LogIn _logIn = new(node, calls, passwords, headers);
 
-    public override Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context) => _logIn.AuthenticateAsync(GrpcCall.Of(context), request);
+    /// <summary>A user from etcd may have a name that is not UTF-8, which the generated parser refuses.</summary>
+    public ServerServiceDefinition BindLogIn() => ServerServiceDefinition.CreateBuilder()
+        .AddMethod(EncodedMethod.Of(Descriptor, nameof(Authenticate)), async (EncodedRequest encoded, ServerCallContext context) =>
+        {
+            var request = AuthenticateRequest.Parser.ParseFrom(NameText.In(encoded.Bytes.Span, AuthenticateRequest.NameFieldNumber));
+            return new EncodedAnswer { Body = (await _logIn.AuthenticateAsync(GrpcCall.Of(context), request).ConfigureAwait(false)).ToByteArray() };
+        })
+        .Build();
 
     public override Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
         ProposeAsync(CommandKind.AuthEnable, request, AuthEnableResponse.Parser, context);

@@ -58,7 +58,9 @@ internal sealed class MaintenanceService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused = request.Action == AlarmRequest.Types.AlarmAction.Get ? identity.CheckKnown() : identity.CheckRoot();
-        (refused ?? RequestValidator.CheckAlarmAction((int)request.Action) ?? RequestValidator.CheckAlarmKind((int)request.Alarm)).ThrowIfRefused();
+        // An alarm of an unknown kind may have come from etcd, and must not stay forever.
+        var isRaised = node.Applied.Alarms.Contains(new Alarm((AlarmKind)request.Alarm, new MemberId(request.MemberID)));
+        (refused ?? RequestValidator.CheckAlarmAction((int)request.Action) ?? (isRaised ? null : RequestValidator.CheckAlarmKind((int)request.Alarm))).ThrowIfRefused();
         var reply = (await calls.ProposeAsync(call, CommandKind.Alarm, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
         return headers.Complete(AlarmResponse.Parser, reply.Revision, reply.Body);
     }

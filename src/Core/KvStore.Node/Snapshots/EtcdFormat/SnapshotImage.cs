@@ -139,12 +139,24 @@ public sealed class SnapshotImage
     private static IEnumerable<bool> WriteKeys(IOrderedStore store, BoltWriter file)
     {
         var key = new byte[EtcdFile.RevisionBytes + 1];
+        var bump = StoredRevisions.ReadBump(store);
         using var scan = StoredRevisions.Scan(store);
         while (scan.MoveNext())
         {
-            var length = EtcdFile.WriteRevision(key, StoredRevisions.PlaceOf(scan.Key), StoredRevisions.IsTombstone(scan.Value));
-            file.Add(key.AsSpan(0, length), scan.Value);
+            var revision = StoredRevisions.PlaceOf(scan.Key);
+            if (revision.Main > bump)
+                WriteBump();
+            file.Add(key.AsSpan(0, EtcdFile.WriteRevision(key, revision, StoredRevisions.IsTombstone(scan.Value))), scan.Value);
             yield return true;
+        }
+
+        WriteBump();
+
+        void WriteBump()
+        {
+            if (bump > Revision.Zero)
+                file.Add(key.AsSpan(0, EtcdFile.WriteRevision(key, new ItemRevision(bump, 0), isTombstone: false)), default);
+            bump = Revision.Zero;
         }
     }
 
@@ -167,7 +179,9 @@ public sealed class SnapshotImage
             var member = new ByteWriter(16);
             member.WriteInt64Field(1, (long)alarm.Member.Value);
             member.WriteInt64Field(2, (int)alarm.Kind);
-            keys.Add(member.ToArray());
+            // Without a member and a type, the key would be empty.
+            if (member.WrittenCount > 0)
+                keys.Add(member.ToArray());
         }
 
         file.BeginBucket(Name(EtcdFile.Alarms));

@@ -1,7 +1,9 @@
 using System.Buffers.Binary;
+using System.Text;
 using KvStore.Mvcc;
 using KvStore.Platform;
 using KvStore.Primitives;
+using KvStore.Protocol.Auth;
 using KvStore.StateMachine;
 
 namespace KvStore.Node;
@@ -23,6 +25,7 @@ internal sealed class SnapshotImport
     private Revision _last = new(1);
     private Revision _scheduled;
     private Revision _finished;
+    private Revision _bump;
 
     private SnapshotImport(SnapshotSource source, Action<StoreBatch> write)
     {
@@ -45,8 +48,8 @@ internal sealed class SnapshotImport
         import.CopyKeys();
         import.Copy(EtcdFile.Leases, StateTables.Leases, StateTables.IsLease);
         import.NoteOrphans();
-        import.Copy(EtcdFile.Users, StateTables.Users, StateTables.IsUser);
-        import.Copy(EtcdFile.Roles, StateTables.Roles, StateTables.IsRole);
+        import.CopyNamed(EtcdFile.Users, StateTables.Users, StateTables.IsUser, User.NameFieldNumber, User.RolesFieldNumber);
+        import.CopyNamed(EtcdFile.Roles, StateTables.Roles, StateTables.IsRole, Role.NameFieldNumber);
         import.Copy(EtcdFile.Limits, StateTables.Limits, LimitTable.IsRecord);
         import.CopyAuthState();
         import.CopyAlarms();
@@ -84,7 +87,11 @@ internal sealed class SnapshotImport
             previous = revision;
             // `etcdutl snapshot restore --bump-revision` leaves such an empty record to keep the revision high.
             if (cursor.Value.IsEmpty && revision.Main <= _scheduled)
+            {
+                _bump = revision.Main;
                 continue;
+            }
+
             if (StoredRevisions.TryPut(_batch, revision, isTombstone, cursor.Value, _scratch, out var lease) is { } wrong)
                 throw Malformed(EtcdFile.Keys, $"revision {revision}: {wrong}");
             if (!lease.IsNone)
@@ -99,15 +106,31 @@ internal sealed class SnapshotImport
     {
         var cursor = Scan(bucket);
         while (cursor?.MoveNext() == true)
+            Put(bucket, prefix, isRecord, cursor.Key, cursor.Value);
+    }
+
+    /// <summary>Copies users or roles, with <see cref="NameText"/> in the key and in the fields that have names.</summary>
+    private void CopyNamed(string bucket, ReadOnlySpan<byte> prefix, RecordCheck isRecord, params ReadOnlySpan<int> fields)
+    {
+        var (cursor, names) = (Scan(bucket), new HashSet<string>());
+        while (cursor?.MoveNext() == true)
         {
-            if (!isRecord(cursor.Key, cursor.Value))
-                throw Malformed(bucket, "a record is invalid");
-            _scratch.Clear();
-            _scratch.Write(prefix);
-            _scratch.Write(cursor.Key);
-            _batch.Put(_scratch.WrittenSpan, cursor.Value);
-            WriteWhenFull();
+            var name = NameText.Of(cursor.Key);
+            if (!names.Add(name))
+                throw EtcdRefusals.Unsupported($"two names in the bucket {bucket} are both spelled {name}, because one is not UTF-8; delete one of them with etcd");
+            Put(bucket, prefix, isRecord, Encoding.UTF8.GetBytes(name), NameText.In(cursor.Value, fields));
         }
+    }
+
+    private void Put(string bucket, ReadOnlySpan<byte> prefix, RecordCheck isRecord, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        if (!isRecord(key, value))
+            throw Malformed(bucket, "a record is invalid");
+        _scratch.Clear();
+        _scratch.Write(prefix);
+        _scratch.Write(key);
+        _batch.Put(_scratch.WrittenSpan, value);
+        WriteWhenFull();
     }
 
     private void NoteOrphans()
@@ -145,21 +168,14 @@ internal sealed class SnapshotImport
         var cursor = Scan(EtcdFile.Alarms);
         while (cursor?.MoveNext() == true)
         {
-            ulong member = 0, kind = 0;
-            for (var rest = cursor.Key; !rest.IsEmpty;)
-            {
-                if (!Wire.TryReadField(ref rest, out var field, out _, out var number, out _))
-                    throw Malformed(EtcdFile.Alarms, "a record is not a valid alarm");
-                (member, kind) = field == 1 ? (number, kind) : (member, number);
-            }
-
-            if (kind is not ((ulong)AlarmKind.NoSpace or (ulong)AlarmKind.Corrupt))
+            // etcd has stored alarms without a type, and of any other number. They forbid nothing.
+            if (!EtcdMessage.TryRead(cursor.Key, out var alarm))
                 throw Malformed(EtcdFile.Alarms, "a record is not a valid alarm");
-            AlarmTable.Put(_batch, new Alarm((AlarmKind)(int)kind, new MemberId(member)));
+            AlarmTable.Put(_batch, new Alarm((AlarmKind)(int)alarm.Number(2), new MemberId(alarm.Number(1))));
         }
     }
 
-    /// <summary>A raised revision needs no record of its own, because a store is never below its compacted revision (M8).</summary>
+    /// <summary>A store is never below its compacted revision (M8), so a compaction raises the revision.</summary>
     private Revision FinishCompaction(long bump)
     {
         var current = _scheduled > _last ? _scheduled : _last;
@@ -167,9 +183,11 @@ internal sealed class SnapshotImport
         {
             if (bump > StoredRevisions.RevisionMax.Value - current.Value)
                 throw new StorageException(StorageFailure.Corrupt, "the revision cannot be raised that far; use a smaller --bump-revision");
-            _scheduled = current = new Revision(current.Value + bump);
+            _bump = _scheduled = current = new Revision(current.Value + bump);
         }
 
+        if (_bump > Revision.Zero)
+            StoredRevisions.PutBump(_batch, _bump);
         StoredRevisions.PutCompaction(_batch, _scheduled, _finished);
         return current;
     }
