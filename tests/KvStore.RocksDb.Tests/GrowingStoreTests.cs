@@ -67,6 +67,26 @@ public sealed class GrowingStoreTests : IDisposable
     }
 
     [Fact]
+    public void Cache_KeepsNoBlocksOfDeletedFiles()
+    {
+        var cache = new BlockCache(64 << 20);
+        using var store = RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions { SharedCache = cache });
+        var batch = new StoreBatch();
+        for (byte key = 0; key < 100; key++)
+            batch.Put([1, key], new byte[32 << 10]);
+        store.Write(batch);
+        store.Flush();
+        for (byte key = 0; key < 100; key++)
+            store.TryGet([1, key], new ArrayBufferWriter<byte>()).Should().BeTrue();
+        cache.UsedBytes.Should().BeGreaterThan(2 << 20);
+
+        store.Write(batch);
+        store.Merge();
+
+        SpinWait.SpinUntil(() => cache.UsedBytes < 200 << 10, TimeSpan.FromSeconds(20)).Should().BeTrue("a thread of RocksDB frees the blocks");
+    }
+
+    [Fact]
     public void OpenStore_BeginsSmall_Grows_AndGivesItsCacheBack()
     {
         var (directory, cache) = (_scratch.NewPath(), new BlockCache(64 << 20));

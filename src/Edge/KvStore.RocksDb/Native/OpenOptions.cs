@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace KvStore.RocksDb;
 
 /// <summary>Creates RocksDB's options from ours, with the settings that are fixed in this project.</summary>
@@ -12,14 +14,16 @@ internal static class OpenOptions
 
     /// <summary>
     /// RocksDB remembers where it inserted the last record of each of our tables, and starts the next search there. The first byte of a key
-    /// identifies the table (ADR 0002). Revisions come in order, so they need two comparisons instead of twenty. The C API has no function
-    /// for this option.
+    /// identifies the table (ADR 0002). Revisions come in order, so they need two comparisons instead of twenty.
     /// </summary>
-    private static ReadOnlySpan<byte> InsertHints => "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1\0"u8;
+    private const string InsertHints = "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
+
+    /// <summary>The blocks of a deleted file leave the cache; 10000 means always. By default they stay, and each merge adds the indexes of its files.</summary>
+    private const string Uncaching = "uncache_aggressiveness=10000";
 
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
     {
-        var options = CreateWithInsertHints();
+        var options = CreateFrom($"{InsertHints};{Uncaching}");
         RocksDbNative.rocksdb_options_set_create_if_missing(options, 1);
         RocksDbNative.rocksdb_options_set_compression(options, (int)compression);
         SetMemory(options, from);
@@ -34,12 +38,13 @@ internal static class OpenOptions
     public static void SetOpeningThreads(OptionsHandle options, int tables) =>
         RocksDbNative.rocksdb_options_set_max_file_opening_threads(options, Math.Clamp(tables, 1, OpeningThreadsMax));
 
-    private static unsafe OptionsHandle CreateWithInsertHints()
+    /// <summary>For settings that have no function in the C API.</summary>
+    private static unsafe OptionsHandle CreateFrom(string settings)
     {
         using var defaults = new OptionsHandle();
         var options = new OptionsHandle();
         nint error = 0;
-        fixed (byte* text = InsertHints)
+        fixed (byte* text = Encoding.ASCII.GetBytes(settings + "\0"))
             RocksDbNative.rocksdb_get_options_from_string(defaults, text, options, ref error);
         ErrorString.ThrowIfSet(error);
         return options;
