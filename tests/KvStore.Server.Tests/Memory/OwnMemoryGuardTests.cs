@@ -25,6 +25,21 @@ public sealed class OwnMemoryGuardTests
     }
 
     [Fact]
+    public void FirstRemedy_RunsFarBelowTheLimit_AfterEach64MebibytesOfGrowth()
+    {
+        var (own, run) = (0L, new List<long>());
+        var guard = new OwnMemoryGuard(long.MaxValue, () => own << 20, [() => run.Add(own), () => run.Add(-1)], new Clock());
+
+        foreach (var (second, mebibytes) in new long[] { 64, 65, 129, 20, 129, 130 }.Index())
+        {
+            own = mebibytes;
+            guard.OnTick(default(Instant) + TimeSpan.FromSeconds(second));
+        }
+
+        run.Should().Equal(65, 130);
+    }
+
+    [Fact]
     public void SlowRemedy_GetsATenthOfTheTime()
     {
         var clock = new Clock();

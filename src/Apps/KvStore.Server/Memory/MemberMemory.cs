@@ -14,7 +14,7 @@ internal sealed class MemberMemory
 {
     private readonly MemoryBudget _budget;
     private readonly HeapGuard? _guard;
-    private readonly OwnMemoryGuard? _own;
+    private readonly OwnMemoryGuard _own;
     private readonly ILogger _logger;
     private Instant _spareCallsDue;
 
@@ -33,7 +33,11 @@ internal sealed class MemberMemory
         };
         budget.Limit(Entries, peerBytes: []);
         if (!budget.IsLimited)
+        {
+            _own = new OwnMemoryGuard(long.MaxValue, OwnMemoryGuard.OfProcess, [NativeHeap.Trim], TimeProvider.System);
             return;
+        }
+
         _guard = new HeapGuard(budget.HeapBytes, Clients, new ManagedHeap());
         _own = new OwnMemoryGuard(
             budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed], TimeProvider.System);
@@ -63,7 +67,7 @@ internal sealed class MemberMemory
     public void OnTick(Instant now, EtcdServices services, PeerNetwork peers)
     {
         _guard?.OnTick();
-        _own?.OnTick(now);
+        _own.OnTick(now);
         LimitEntries(peers);
         services.OnTick();
         Clients.SetLimit(_budget.ClientBytes(services.Keys.AllocatedBytes));

@@ -9,13 +9,17 @@ namespace KvStore.Server;
 /// </summary>
 /// <param name="ownBytesMax">Above it, memory is given back.</param>
 /// <param name="ownBytes">Measures the process.</param>
-/// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough.</param>
+/// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough. The first also runs after much growth.</param>
 /// <param name="time">Measures the remedies.</param>
 internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IReadOnlyList<Action> remedies, TimeProvider time)
 {
+    /// <summary>One thread frees the blocks of the cache, and another takes new ones from another arena. So a member can grow although its need does not.</summary>
+    private const long GrowthBytesMax = 64L << 20;
+
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(500);
 
     private Instant _due;
+    private long _afterRemedies;
 
     /// <summary>RssAnon, from statm in proc(5): the resident pages, less those of files. Zero where the system does not tell.</summary>
     public static long OfProcess()
@@ -36,8 +40,14 @@ internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IRea
         if (now < _due)
             return;
         var started = time.GetTimestamp();
-        for (var i = 0; i < remedies.Count && ownBytes() > ownBytesMax; i++)
+        var own = ownBytes();
+        var hasGrown = own > _afterRemedies + GrowthBytesMax;
+        for (var i = 0; i < remedies.Count && (own > ownBytesMax || (i == 0 && hasGrown)); i++)
+        {
             remedies[i]();
+            _afterRemedies = own = ownBytes();
+        }
+
         // They delay raft's tick, so they get at most a tenth of the time.
         var rest = 10 * time.GetElapsedTime(started);
         _due = now + (rest > _period ? rest : _period);
