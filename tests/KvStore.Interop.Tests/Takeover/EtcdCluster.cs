@@ -12,6 +12,8 @@ namespace KvStore.Interop.Tests;
 /// <summary>Members with TLS and users. Each runs as etcd or as KvStore, with the same flags and the same directory.</summary>
 internal sealed class EtcdCluster : IDisposable
 {
+    public const string SetAside = ".before-takeover";
+
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     private readonly TestFolder _folder = new();
@@ -73,13 +75,17 @@ internal sealed class EtcdCluster : IDisposable
     /// <summary>etcd's files in a directory, with their hashes.</summary>
     public static List<string> Fingerprint(string directory) => [.. EtcdFiles(directory).Select(path =>
     {
-        using var file = File.OpenRead(path);
+        using var file = File.OpenRead(SetAsideOr(path));
         return $"{path} {Convert.ToHexString(SHA256.HashData(file))}";
     })];
 
+    /// <summary>Where one of <see cref="EtcdFiles"/> is now.</summary>
+    public static string SetAsideOr(string path) => File.Exists(path + SetAside) ? path + SetAside : path;
+
+    /// <summary>The paths that etcd gave its files.</summary>
     public static IEnumerable<string> EtcdFiles(string directory) => Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories)
         .Where(static path => !path.Contains("/kvstore/", StringComparison.Ordinal) && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new"))
-        .Order(StringComparer.Ordinal);
+        .Where(static path => !path.EndsWith(SetAside, StringComparison.Ordinal)).Order(StringComparer.Ordinal);
 
     public string PathOf(string name) => _folder.Combine(name);
 

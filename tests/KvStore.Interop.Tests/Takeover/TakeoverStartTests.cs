@@ -41,13 +41,40 @@ public sealed class TakeoverStartTests
         Fingerprint(data).Should().Equal(files);
 
         await cluster.StartAllAsync(Checkout.Server);
-        await UntilAsync(() => File.Exists(data + "/member/snap/kvstore/compared"), () => cluster.Members[0].Process.Errors);
+        await UntilLoggedAsync(cluster.Members[0], $"\"command\":\"kvctl takeover finish --data-dir '{data}' --wal-dir '{data}/log'\"");
         (await RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Should().StartWith("removed etcd's files: ");
-        EtcdFiles(data).Sum(static file => new FileInfo(file).Length).Should().BeLessThan(200);
+        EtcdFiles(data).Sum(static file => new FileInfo(SetAsideOr(file)).Length).Should().BeLessThan(200);
         await cluster.Members[0].TerminateAsync();
         await RunAsync(Checkout.Ctl, ["defrag", .. directories]);
         await cluster.StartAllAsync(Checkout.Server);
         (await client.Kv.RangeAsync(All)).Count.Should().Be(2);
+    }
+
+    [Fact]
+    public async Task Database_AfterTheTakeover_IsRestoredByNoTool()
+    {
+        using var cluster = await StartAsync(1);
+        var (database, copy) = (cluster.PathOf("m1/member/snap/db"), cluster.PathOf("copy.db"));
+        async Task<string> RefusalAsync(string tool, string file)
+        {
+            var result = await ChildProcess.RunAsync(tool, ["snapshot", "restore", file, "--skip-hash-check", "--data-dir", cluster.PathOf("restored-" + Path.GetFileName(tool))]);
+            result.ExitCode.Should().NotBe(0);
+            return result.Errors;
+        }
+
+        await cluster.Members[0].TerminateAsync();
+        await cluster.StartAllAsync(Checkout.Server);
+        await UntilLoggedAsync(cluster.Members[0], "member/snap/db is no database any more");
+        await UntilLoggedAsync(cluster.Members[0], "kvctl takeover finish --data-dir");
+        await cluster.Members[0].TerminateAsync();
+        File.Copy(database, copy);
+        (await RefusalAsync(Checkout.Ctl, copy)).Should().Contain("it is the note that replaces etcd's member/snap/db");
+        (await RefusalAsync(Etcdutl, copy)).Should().Contain("failed to open database");
+        (await RefusalAsync(Checkout.Ctl, database + SetAside)).Should().Contain("is outdated");
+
+        // Earlier releases left the database in its place.
+        File.Move(database + SetAside, database, overwrite: true);
+        (await RefusalAsync(Checkout.Ctl, database)).Should().Contain("is outdated");
     }
 
     /// <summary>The only voter goes to KvStore and back to etcd, by the guide. Then the restored directory is taken over before etcd has used it.</summary>

@@ -127,7 +127,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             var target = Path.Combine(copy, Path.GetRelativePath(data, file));
             Directory.CreateDirectory(Path.GetDirectoryName(target)!);
             // KvStore still holds etcd's lock on the database, which File.Copy would need.
-            await EtcdCluster.RunAsync("cp", file, target);
+            await EtcdCluster.RunAsync("cp", EtcdCluster.SetAsideOr(file), target);
         }
 
         var ports = FreePorts.Take(2);

@@ -10,6 +10,7 @@ public sealed class TakeoverTests
 {
     private const string Marker = "data/proxy";
     private const string Database = "data/member/snap/db";
+    private const string OldDatabase = Database + ".before-takeover";
 
     /// <summary>The first two have different terms, and learn the higher one from each other. The others have run on since.</summary>
     [Fact]
@@ -87,10 +88,14 @@ public sealed class TakeoverTests
 
             EtcdFiles(member).Should().Equal(before);
             owners.Add(TakeoverFiles.Find(member.Disk, Places));
+            (member.Disk.Exists(Marker) || !member.Disk.Exists(OldDatabase)).Should().BeTrue($"call {nth}: etcd must find its database");
+            (EtcdRemains.HasNote(member.Disk, Places) || !isAcknowledged).Should().BeTrue($"call {nth}: the database lacks an acknowledged write");
             (member.Disk.Exists(Marker) || !isAcknowledged).Should().BeTrue($"call {nth}: etcd must not start without an acknowledged write");
             member.Start();
             cluster.AwaitOk(cluster.Leader(), member.Read());
             (member.Get("k2"), member.Get("k10"), member.Get("new") is not null || !isAcknowledged).Should().Be(("v", "v", true), $"call {nth}");
+            EtcdRemains.HasNote(member.Disk, Places).Should().BeTrue($"call {nth}");
+            EtcdFiles(member).Should().Equal(before);
         }
 
         owners.Should().BeEquivalentTo([DirectoryOwner.Etcd, DirectoryOwner.TakenOver]);
@@ -113,6 +118,7 @@ public sealed class TakeoverTests
     [InlineData("data/member/snap/kvstore " + Marker, "its store data/member/snap/kvstore is missing")]
     [InlineData("data/member/snap/kvstore data/member/wal/kvstore", "its store data/member/snap/kvstore is missing")]
     [InlineData("data/member/wal/kvstore", "the log is missing")]
+    [InlineData("data/member/snap/kvstore data/member/wal/kvstore " + Marker, $"rename {OldDatabase} to {Database}")]
     public void PartsOfATakeover_ThatAreLost_NeverBringBackEtcdsData(string lost, string expected)
     {
         var (_, member) = TakenOver();
@@ -124,6 +130,60 @@ public sealed class TakeoverTests
 
         member.Start();
         member.EndedBecause.Should().Contain(expected);
+    }
+
+    [Fact]
+    public void Database_ThatAnEarlierReleaseLeftInPlace_IsRetiredAtTheNextStart()
+    {
+        var (_, member) = TakenOver();
+        member.Disk.Rename(OldDatabase, Database);
+        var database = member.Disk.ReadAll(Database);
+        EtcdRemains.IsOutdatedDatabase(member.Disk, Places.StoreDirectory, "db").Should().BeTrue();
+        member.Start();
+        EtcdRemains.HasNote(member.Disk.CopyOfDurable(), Places).Should().BeTrue();
+        member.Disk.ReadAll(OldDatabase).Should().Equal(database);
+    }
+
+    [Fact]
+    public void Remedy_ThatGivesUpKvStoresData_BringsEtcdsBack()
+    {
+        var (cluster, member) = TakenOver();
+        member.Disk.Delete(Marker);
+        member.Start();
+        member.EndedBecause.Should().Contain($"delete data/member/snap/kvstore and data/member/wal/kvstore, and rename {OldDatabase} to {Database}");
+        member.Disk.DeleteDirectory("data/member/snap/kvstore");
+        member.Disk.DeleteDirectory("data/member/wal/kvstore");
+        member.Disk.Rename(OldDatabase, Database);
+        member.Start();
+        cluster.AwaitOk(cluster.Leader(), member.Read());
+        (member.Get("k10"), member.Get("new")).Should().Be(("v", null));
+    }
+
+    [Theory]
+    [InlineData("snap/db.tmp.123456")]
+    [InlineData("snap/tmp123456")]
+    [InlineData("snap/0000000000000014.snap.db")]
+    [InlineData("snap/0000000000000002-0000000000000005.snap.broken")]
+    [InlineData("wal/0000000000000000-0000000000000000.wal.broken")]
+    [InlineData("wal/1.tmp")]
+    [InlineData("wal.tmp/0000000000000000-0000000000000000.wal")]
+    [InlineData("wal.broken.20260101.120000.5/0000000000000000-0000000000000000.wal")]
+    public void Removal_OfAnyFileThatEtcdLeft_IsDueAndComplete(string name)
+    {
+        var (disk, path) = (TakenOver().Member.Disk, "data/member/" + name);
+        TakeoverFiles.CanRemoveEtcdFiles(disk, Places).Should().BeFalse("the member has not compared its state");
+        TakeoverFiles.MarkCompared(disk, Places);
+        TakeoverFiles.RemoveEtcdFiles(disk, Places);
+        var kept = disk.List(Places.MemberDirectory);
+        disk.CreateDirectory(path[..path.LastIndexOf('/')]);
+        disk.WriteAll(path, "old"u8);
+
+        TakeoverFiles.CanRemoveEtcdFiles(disk, Places).Should().BeTrue();
+        TakeoverFiles.RemoveEtcdFiles(disk, Places).Should().Be(3);
+        TakeoverFiles.CanRemoveEtcdFiles(disk, Places).Should().BeFalse();
+        disk.List(Places.MemberDirectory).Should().Equal(kept);
+        disk.List(Places.StoreDirectory).Should().Equal("db", "kvstore");
+        disk.List(Places.WalDirectory).Should().Equal("kvstore");
     }
 
     [Fact]
@@ -141,7 +201,8 @@ public sealed class TakeoverTests
             member.Get("new").Should().Be("v");
             TakeoverFiles.RemoveEtcdFiles(member.Disk, Places);
             member.Disk.List(Places.WalDirectory).Should().Equal("kvstore");
-            member.Disk.ReadAll(Database).Length.Should().BeLessThan(200);
+            member.Disk.List(Places.StoreDirectory).Should().Equal("db", "kvstore");
+            EtcdRemains.HasNote(member.Disk, Places).Should().BeTrue();
         }
     }
 
@@ -222,5 +283,6 @@ public sealed class TakeoverTests
         return (platform with { BeforePromise = Take }, TakeoverFiles.InUse(platform.Files, options));
     }
 
-    private static byte[] EtcdFiles(TestMember member) => [.. member.Disk.ReadAll(Database), .. member.Disk.ReadAll(EtcdLogWriter.PathOf(Places.WalDirectory, 0))];
+    private static byte[] EtcdFiles(TestMember member) =>
+        [.. member.Disk.ReadAll(member.Disk.Exists(OldDatabase) ? OldDatabase : Database), .. member.Disk.ReadAll(EtcdLogWriter.PathOf(Places.WalDirectory, 0))];
 }

@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Platform;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
@@ -22,6 +23,7 @@ internal static class SnapshotReading
             if (!File.Exists(name))
                 throw new CtlException(ExitCode.Error, $"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name);
+            RefuseRemainsOfEtcd(file, name, path);
             try
             {
                 return read(SnapshotSource.Open(file, name), file);
@@ -53,5 +55,15 @@ internal static class SnapshotReading
             throw new StorageException(
                 StorageFailure.Corrupt, $"{GoText.ToUnicode(path)} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}");
         }
+    }
+
+    private static void RefuseRemainsOfEtcd(ReadOnlyFile file, string name, string path)
+    {
+        const string Remedy = "take backups with `kvctl snapshot save`";
+        if (EtcdRemains.IsNote(file))
+            throw new CtlException(ExitCode.Error, $"{path} has no data: it is the note that replaces etcd's member/snap/db after a takeover; {Remedy}");
+        var target = File.ResolveLinkTarget(Path.GetFullPath(name), returnFinalTarget: true)?.FullName ?? Path.GetFullPath(name);
+        if (EtcdRemains.IsOutdatedDatabase(new OsFileSystem(), Path.GetDirectoryName(target)!, Path.GetFileName(target)))
+            throw new CtlException(ExitCode.Error, $"{path} is outdated: it lacks all writes since the takeover from etcd; {Remedy}. To use the old data anyway, copy the file elsewhere");
     }
 }

@@ -246,6 +246,7 @@ internal sealed class KvServer : IAsyncDisposable
             var (isSound, repair) = await comparison.RunAsync(wasRepaired, stopping).ConfigureAwait(false);
             if (isSound)
                 TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync), NodeSetup.AsGiven(_options));
+            Takeover.RecommendFinish(_options, _logger);
             if (repair is not null)
                 _repair.SetResult(repair);
         }

@@ -41,9 +41,8 @@ internal sealed class Takeover : IDisposable
         var owner = TakeoverFiles.Find(files, etcd);
         if (owner == DirectoryOwner.TakenOver)
         {
-            TakeoverFiles.Take(files, etcd);
-            if (TakeoverFiles.HasEtcdFiles(files, etcd))
-                logger.Info("etcd's outdated files are still in the data directory; remove them with \"kvctl takeover finish\"");
+            Take(files, etcd, logger);
+            RecommendFinish(options, logger);
         }
 
         if (owner != DirectoryOwner.Etcd)
@@ -60,6 +59,18 @@ internal sealed class Takeover : IDisposable
         }
     }
 
+    /// <summary>Logs the command that removes etcd's files, if it would work now.</summary>
+    public static void RecommendFinish(ServerOptions options, ILogger logger)
+    {
+        if (!TakeoverFiles.CanRemoveEtcdFiles(new OsFileSystem(), NodeSetup.AsGiven(options)))
+            return;
+        var log = options.WalDirectory is { } directory ? " --wal-dir " + ForShell(directory) : "";
+        logger.Info("etcd's outdated files are still in the data directory; remove them with \"kvctl takeover finish\"",
+            ("command", $"kvctl takeover finish --data-dir {ForShell(options.DataDirectory)}{log}"));
+
+        static string ForShell(string path) => $"'{Path.GetFullPath(path).Replace("'", @"'\''", StringComparison.Ordinal)}'";
+    }
+
     /// <summary>Converts on a thread of its own.</summary>
     public Task ConvertAsync(IOrderedStoreProvider stores, CancellationToken stop) =>
         Task.Factory.StartNew(() => Convert(stores, stop), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
@@ -72,7 +83,7 @@ internal sealed class Takeover : IDisposable
         {
             if (_isTaken)
                 return;
-            TakeoverFiles.Take(_files, _etcd);
+            Take(_files, _etcd, _logger);
             _isTaken = true;
         }
 
@@ -85,7 +96,7 @@ internal sealed class Takeover : IDisposable
         using var timer = new PeriodicTimer(RemovalInterval);
         try
         {
-            while (!_isTaken || TakeoverFiles.HasEtcdFiles(_files, _etcd))
+            while (!_isTaken || EtcdRemains.Exist(_files, _etcd))
                 await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false);
             Dispose();
         }
@@ -96,6 +107,14 @@ internal sealed class Takeover : IDisposable
     }
 
     public void Dispose() => Interlocked.Exchange(ref _locks, null)?.Dispose();
+
+    private static void Take(OsFileSystem files, NodeOptions etcd, ILogger logger)
+    {
+        var hadDatabase = !EtcdRemains.HasNote(files, etcd);
+        TakeoverFiles.Take(files, etcd);
+        if (hadDatabase)
+            logger.Warn("member/snap/db is no database any more; if a job copies it as a backup, let that job run \"kvctl snapshot save\"");
+    }
 
     private void Convert(IOrderedStoreProvider stores, CancellationToken stop)
     {

@@ -3,11 +3,11 @@ using KvStore.Platform;
 
 namespace KvStore.Node;
 
-/// <summary>Decides whose data a directory has, and changes that (ADR 0040). Nothing is ever moved, so no crash leaves a mixture.</summary>
+/// <summary>Decides whose data a directory has, and changes that (ADR 0040). The member's data is never moved, so no crash leaves a mixture.</summary>
 /// <remarks>
 /// <code>
 /// proxy                      the marker; etcd refuses a directory that has this name beside "member"
-/// member/snap/db, *.snap     etcd's
+/// member/snap/db, *.snap     etcd's; after the marker, EtcdRemains has the rules
 /// member/snap/kvstore/       the store, and the files "taken", "copied" and "compared"
 /// member/wal/*.wal           etcd's; or in --wal-dir
 /// member/wal/kvstore/        the log, and the file "taken"
@@ -45,17 +45,19 @@ public static class TakeoverFiles
         {
             return isMarked || !EtcdLog.Exists(files, given.WalDirectory) ? DirectoryOwner.TakenOver : throw Refuse(
                 $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
-                + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}");
+                + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}"
+                + EtcdRemains.LastStepBack(files, given));
         }
 
         var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);
         // If etcd was started in KvStore's directory by mistake, its empty database is next to the store.
         var hasDatabase = files.Exists(database) && !HasStore(files, given);
-        if (wasTaken || (isMarked && (hasEtcdLog || hasDatabase)))
+        if (wasTaken || (isMarked && (hasEtcdLog || hasDatabase)) || (hasDatabase && EtcdRemains.HasNote(files, given)))
         {
             throw Refuse(
                 $"KvStore had taken over from etcd here, but its store {own.StoreDirectory} is missing; put it back (is its disk mounted?). "
-                + $"To continue without what KvStore wrote, delete {marker}, {own.StoreDirectory} and {own.WalDirectory}");
+                + $"To continue without what KvStore wrote, delete {marker}, {own.StoreDirectory} and {own.WalDirectory}"
+                + EtcdRemains.LastStepBack(files, given));
         }
 
         return (hasEtcdLog, hasDatabase) switch
@@ -89,6 +91,7 @@ public static class TakeoverFiles
         // If the log is missing, the start says so.
         if (files.Exists(own.WalDirectory))
             Ensure(files, TakenIn(own.WalDirectory), own.WalDirectory);
+        EtcdRemains.RetireDatabase(files, etcd);
     }
 
     /// <summary>True if the member was converted, and has not yet found that a majority has the same state.</summary>
@@ -106,8 +109,9 @@ public static class TakeoverFiles
 
     public static void MarkCompared(IFileSystem files, NodeOptions etcd) => Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
 
-    /// <summary>True until <see cref="RemoveEtcdFiles"/> has ended.</summary>
-    public static bool HasEtcdFiles(IFileSystem files, NodeOptions etcd) => EtcdLog.Segments(files, etcd.WalDirectory).Count > 0;
+    /// <summary>True if <see cref="RemoveEtcdFiles"/> would succeed for a member that has started, and would find something to remove.</summary>
+    public static bool CanRemoveEtcdFiles(IFileSystem files, NodeOptions given) =>
+        IsTakenOver(files, given) && !IsUncompared(files, given) && EtcdRemains.Exist(files, given);
 
     /// <summary>Deletes etcd's database, snapshots and log. The member may run meanwhile. After a crash, call it again.</summary>
     /// <returns>The size of the deleted files.</returns>
@@ -132,21 +136,23 @@ public static class TakeoverFiles
 
         // The process that created the marker may have ended before it was durable.
         files.SyncDirectory(etcd.DataDirectory);
-        var bytes = Delete(files, etcd.StoreDirectory, ".snap", ".snap.db", ".snap.broken");
-        // A file that is not a database stays in its place. Without one, an embedded etcd, which ignores the marker, would start a new
-        // member and empty the log's directory. So would a release of KvStore that knows no takeover.
-        var database = DatabaseOf(etcd);
-        bytes += Math.Max(SizeOf(files, database) - MarkerText.Length, 0);
-        Write(files, database + ".new");
-        files.Rename(database + ".new", database);
-        files.SyncDirectory(etcd.StoreDirectory);
-        return bytes + Delete(files, etcd.WalDirectory, ".tmp", ".wal.broken", ".wal");
+        return EtcdRemains.Remove(files, etcd);
     }
 
     /// <summary>The only file of a takeover that is outside of the directories of the log and the store.</summary>
     public static string MarkerOf(NodeOptions etcd) => etcd.DataDirectory + "/proxy";
 
     internal static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
+
+    /// <summary>For a caller that knows only the directory of etcd's database.</summary>
+    internal static bool WasTaken(IFileSystem files, string storeDirectory) => files.Exists(TakenIn(storeDirectory + Subdirectory));
+
+    internal static void Write(IFileSystem files, string path, string text)
+    {
+        using var file = files.Create(path);
+        file.WriteAt(0, Encoding.ASCII.GetBytes(text));
+        file.Sync();
+    }
 
     private static bool HasStore(IFileSystem files, NodeOptions places) => files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
 
@@ -161,38 +167,8 @@ public static class TakeoverFiles
     private static void Ensure(IFileSystem files, string path, string directory)
     {
         if (!files.Exists(path))
-            Write(files, path);
+            Write(files, path, MarkerText);
         files.SyncDirectory(directory);
-    }
-
-    private static void Write(IFileSystem files, string path)
-    {
-        using var file = files.Create(path);
-        file.WriteAt(0, Encoding.ASCII.GetBytes(MarkerText));
-        file.Sync();
-    }
-
-    private static long Delete(IFileSystem files, string directory, params string[] suffixes)
-    {
-        var bytes = 0L;
-        foreach (var name in files.List(directory))
-        {
-            if (!Array.Exists(suffixes, suffix => name.EndsWith(suffix, StringComparison.Ordinal)))
-                continue;
-            bytes += SizeOf(files, $"{directory}/{name}");
-            files.Delete($"{directory}/{name}");
-        }
-
-        files.SyncDirectory(directory);
-        return bytes;
-    }
-
-    private static long SizeOf(IFileSystem files, string path)
-    {
-        if (!files.Exists(path))
-            return 0;
-        using var file = files.OpenForReading(path);
-        return file.Length;
     }
 
     private static StorageException Refuse(string reasonAndRemedy) => new(StorageFailure.NotFound, reasonAndRemedy);

@@ -1,0 +1,129 @@
+using System.Text;
+using KvStore.Platform;
+
+namespace KvStore.Node;
+
+/// <summary>etcd's files in a directory that KvStore has taken over. They are outdated, and no tool may take them for the member's data.</summary>
+/// <remarks>
+/// A note takes the place of the database (ADR 0068), so a copy of that file cannot be restored. The note stays for good. Without a file
+/// there, an embedded etcd, which ignores the marker, would start a new member and empty the log's directory. So would a release of
+/// KvStore that knows no takeover.
+/// </remarks>
+public static class EtcdRemains
+{
+    private const string OldName = "db.before-takeover";
+
+    /// <summary>Earlier releases wrote another note with the same beginning.</summary>
+    private const string NoteStart = "KvStore has taken over this directory";
+
+    private const string Note = NoteStart + ", so this file is no database. Take backups with \"kvctl snapshot save\". Do not delete this file.\n";
+
+    /// <summary>True for the note, also for a copy of it.</summary>
+    public static bool IsNote(IFile file)
+    {
+        Span<byte> start = stackalloc byte[NoteStart.Length];
+        return Ascii.Equals(start[..file.ReadAt(0, start)], NoteStart);
+    }
+
+    /// <summary>True if the note is in the place of the database.</summary>
+    public static bool HasNote(IFileSystem files, NodeOptions etcd)
+    {
+        if (!files.Exists(TakeoverFiles.DatabaseOf(etcd)))
+            return false;
+        using var file = files.OpenForReading(TakeoverFiles.DatabaseOf(etcd));
+        return IsNote(file);
+    }
+
+    /// <summary>True if the path names one of etcd's databases in a directory that was taken over, by whichever release.</summary>
+    public static bool IsOutdatedDatabase(IFileSystem files, string directory, string name) =>
+        (name == "db" || IsLeftInStore(name)) && TakeoverFiles.WasTaken(files, directory);
+
+    /// <summary>True until <see cref="Remove"/> has ended.</summary>
+    public static bool Exist(IFileSystem files, NodeOptions etcd) =>
+        Paths(files, etcd.StoreDirectory, IsLeftInStore).Count + Paths(files, etcd.WalDirectory, IsLeftInLog).Count + FailedLogs(files, etcd).Count > 0;
+
+    /// <summary>Gives the database another name, and puts the note in its place. Call this again after a crash.</summary>
+    internal static void RetireDatabase(IFileSystem files, NodeOptions etcd)
+    {
+        SetAside(files, etcd);
+        WriteNote(files, etcd);
+    }
+
+    /// <returns>The size of the deleted files.</returns>
+    internal static long Remove(IFileSystem files, NodeOptions etcd)
+    {
+        // On a full disk, the note needs the space of the database.
+        SetAside(files, etcd);
+        var bytes = Delete(files, etcd.StoreDirectory, IsLeftInStore);
+        WriteNote(files, etcd);
+        foreach (var directory in FailedLogs(files, etcd))
+        {
+            bytes += Delete(files, directory, IsLeftInLog);
+            files.DeleteDirectory(directory);
+        }
+
+        files.SyncDirectory(etcd.MemberDirectory);
+        return bytes + Delete(files, etcd.WalDirectory, IsLeftInLog);
+    }
+
+    /// <summary>The end of a remedy that deletes KvStore's files: what else brings etcd's database back, or removes the note.</summary>
+    internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
+    {
+        var (old, database) = (OldDatabaseOf(etcd), TakeoverFiles.DatabaseOf(etcd));
+        return files.Exists(old) ? $", and rename {old} to {database}" : HasNote(files, etcd) ? $", and also {database}" : "";
+    }
+
+    private static void SetAside(IFileSystem files, NodeOptions etcd)
+    {
+        if (!files.Exists(TakeoverFiles.DatabaseOf(etcd)) || HasNote(files, etcd))
+            return;
+        files.Rename(TakeoverFiles.DatabaseOf(etcd), OldDatabaseOf(etcd));
+        files.SyncDirectory(etcd.StoreDirectory);
+    }
+
+    private static void WriteNote(IFileSystem files, NodeOptions etcd)
+    {
+        var database = TakeoverFiles.DatabaseOf(etcd);
+        if (!files.Exists(database))
+        {
+            TakeoverFiles.Write(files, database + ".new", Note);
+            files.Rename(database + ".new", database);
+        }
+
+        files.SyncDirectory(etcd.StoreDirectory);
+    }
+
+    private static string OldDatabaseOf(NodeOptions etcd) => $"{etcd.StoreDirectory}/{OldName}";
+
+    /// <summary>"db.tmp…" is of an interrupted defragmentation, and "tmp…" of a snapshot that was being received.</summary>
+    private static bool IsLeftInStore(string name) =>
+        name == OldName || Starts(name, "db.tmp") || Starts(name, "tmp") || Ends(name, ".snap") || Ends(name, ".snap.db") || Ends(name, ".snap.broken");
+
+    private static bool IsLeftInLog(string name) => Ends(name, ".wal") || Ends(name, ".wal.broken") || Ends(name, ".tmp");
+
+    /// <summary>The directories of logs that etcd could not finish creating.</summary>
+    private static List<string> FailedLogs(IFileSystem files, NodeOptions etcd) =>
+        Paths(files, etcd.MemberDirectory, static name => name == "wal.tmp" || Starts(name, "wal.broken."))
+            .FindAll(path => !files.Exists(TakeoverFiles.ConvertedLog(path)));
+
+    private static List<string> Paths(IFileSystem files, string directory, Predicate<string> isLeft) =>
+        new List<string>(files.List(directory)).FindAll(isLeft).ConvertAll(name => $"{directory}/{name}");
+
+    private static long Delete(IFileSystem files, string directory, Predicate<string> isLeft)
+    {
+        var bytes = 0L;
+        foreach (var path in Paths(files, directory, isLeft))
+        {
+            using (var file = files.OpenForReading(path))
+                bytes += file.Length;
+            files.Delete(path);
+        }
+
+        files.SyncDirectory(directory);
+        return bytes;
+    }
+
+    private static bool Starts(string name, string start) => name.StartsWith(start, StringComparison.Ordinal);
+
+    private static bool Ends(string name, string end) => name.EndsWith(end, StringComparison.Ordinal);
+}
