@@ -25,7 +25,7 @@ public sealed class TakeoverStartTests
         await client.Kv.PutAsync(TakeoverLoad.Put("leased", lease: 7));
         var before = await client.Kv.RangeAsync(All);
         (await cluster.RefusalAsync(etcd, Checkout.Server)).Should().Contain("etcd or another KvStore still runs on it");
-        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().Contain("together: m1\n").And.Contain("its keys were not read");
+        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().Contain("together: m1\n").And.EndWith("this directory can be taken over\n");
         await etcd.KillAsync();
         var files = Fingerprint(data);
         (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().EndWith("this directory can be taken over\n");

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
@@ -21,7 +23,7 @@ public sealed class BoltTests
             ["one"] = Records(prng, 1, keyBytesMax: 10, valueBytesMax: 10),
             ["wide"] = Records(prng, 300, keyBytesMax: 6000, valueBytesMax: 10),
         };
-        var file = BoltFile.Open(new MemoryFile(Write(expected)), "test");
+        var file = BoltFile.Open(new MemoryFile(Write(expected)), "test", isInUse: false);
         file.Buckets().Select(bucket => bucket.Name).Should().Equal(expected.Keys);
         foreach (var bucket in file.Buckets())
         {
@@ -35,6 +37,24 @@ public sealed class BoltTests
 
             left.MoveNext().Should().BeFalse();
         }
+    }
+
+    /// <summary>Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.</summary>
+    [Theory]
+    [InlineData(60)]
+    [InlineData(101)]
+    public void File_ThatIsInUse_GivesEachRecordOnce(int readsOfATransaction)
+    {
+        var prng = new Prng(1);
+        var records = Records(prng, 600, keyBytesMax: 900, valueBytesMax: 500);
+        var versions = Enumerable.Range(0, 3).Select(i => Write(new(StringComparer.Ordinal) { ["before"] = Records(prng, 20 * i, 10, 3000), ["keys"] = records })).ToList();
+        using var file = new ChangingFile(versions, readsOfATransaction);
+        var bolt = BoltFile.Open(file, "test", isInUse: true);
+        var read = new List<string>();
+        for (var cursor = bolt.Scan(bolt.Buckets()[1]); cursor.MoveNext();)
+            read.Add(System.Text.Encoding.Latin1.GetString(cursor.Key));
+        read.Should().Equal(records.Keys);
+        file.Transaction.Should().BeGreaterThan(5);
     }
 
     private static byte[] Write(SortedDictionary<string, SortedDictionary<string, byte[]>> buckets)
@@ -72,5 +92,37 @@ public sealed class BoltTests
         }
 
         return records;
+    }
+
+    private sealed class ChangingFile(List<byte[]> versions, int readsOfATransaction) : IFile
+    {
+        private int _reads;
+
+        public int Transaction => _reads / readsOfATransaction;
+
+        public long Length => versions.Max(version => version.Length);
+
+        public int ReadAt(long offset, Span<byte> destination)
+        {
+            _reads++;
+            var bytes = versions[Transaction % versions.Count];
+            var meta = bytes.AsSpan(BoltFormat.PageHeaderBytes, BoltFormat.MetaBytes);
+            BinaryPrimitives.WriteInt64LittleEndian(meta[48..], 2 + Transaction);
+            BinaryPrimitives.WriteUInt64LittleEndian(meta[56..], BoltFormat.Sum(meta[..56]));
+            using var file = new MemoryFile(bytes);
+            return file.ReadAt(offset, destination);
+        }
+
+        public void WriteAt(long offset, ReadOnlySpan<byte> bytes) => throw new NotSupportedException();
+
+        public void Truncate(long length) => throw new NotSupportedException();
+
+        public void Preallocate(long length) => throw new NotSupportedException();
+
+        public void Sync() => throw new NotSupportedException();
+
+        public void Dispose()
+        {
+        }
     }
 }

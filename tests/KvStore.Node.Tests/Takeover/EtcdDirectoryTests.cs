@@ -10,6 +10,8 @@ namespace KvStore.Node.Tests;
 /// <summary>What is read from the states in which etcd can leave its directory, and which of them are refused.</summary>
 public sealed class EtcdDirectoryTests
 {
+    private const string Database = "data/member/snap/db";
+
     private readonly SimulatedDisk _disk = new(new Prng(1));
     private readonly EtcdMember _etcd = new(self: 1, 1, 2, 3);
 
@@ -145,6 +147,48 @@ public sealed class EtcdDirectoryTests
 
         refused.Should().BeInRange(1000, 4900);
     }
+
+    [Fact]
+    public void RunningEtcd_ThatTakesASnapshotDuringEachRead_IsSound()
+    {
+        using var running = _etcd.WriteTo(_disk).Lock(Database);
+        WheneverTheLogIsOpened(() =>
+        {
+            _etcd.PutUpTo(_etcd.Last + 5).Log.Save(2, 0, _etcd.Last);
+            _etcd.Snapshot(_disk, _etcd.Applied = _etcd.Last, [1, 2, 3], [1, 2, 3], []);
+            _etcd.WriteTo(_disk);
+        });
+        EtcdDirectory.Verify(_disk, Places).Applied.Should().Be(new LogIndex(8));
+    }
+
+    [Fact]
+    public void RunningEtcd_WhoseLogLooksDifferentEachTime_IsNotCalledDamaged()
+    {
+        using var running = _etcd.WriteTo(_disk).Lock(Database);
+        WheneverTheLogIsOpened(() =>
+        {
+            _etcd.PutUpTo(_etcd.Last + 1).WriteTo(_disk);
+            _disk.FlipBit(PathOf(Places.WalDirectory, 0), _etcd.Log.Offset - 10, 0);
+        });
+        Invoking(() => EtcdDirectory.Verify(_disk, Places)).Should().ThrowExactly<StorageException>().Which.Message
+            .Should().Contain("try again").And.NotContain("remove this member");
+    }
+
+    [Fact]
+    public void RunningEtcd_WithAnInvalidKey_IsRefusedAsItsStartWouldBe()
+    {
+        _etcd.PutUpTo(5).Applied = 5;
+        using var running = _etcd.WriteTo(_disk).Lock(Database);
+        _disk.FlipBit(Database, _disk.ReadAll(Database).AsSpan().IndexOf("k5"u8) - 1, 6);
+        Invoking(() => EtcdDirectory.Verify(_disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*bucket key: revision*remove this member*");
+    }
+
+    private void WheneverTheLogIsOpened(Action write) => _disk.Faults = (call, path) =>
+    {
+        if (call == DiskCall.Open && path.EndsWith(".wal", StringComparison.Ordinal))
+            write();
+        return DiskFault.None;
+    };
 
     private EtcdDirectory Read() => EtcdDirectory.Read(_etcd.WriteTo(_disk), Places);
 

@@ -10,9 +10,6 @@ namespace KvStore.Ctl;
 /// <summary>The commands around a start on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
-    /// <summary>A running etcd changes its files while they are read, which can look like damage.</summary>
-    private const int ReadAttempts = 3;
-
     public static Command Group { get; } = new("takeover", "Commands for starting KvStore on etcd's data directories")
     {
         Subcommands =
@@ -62,60 +59,35 @@ internal static class TakeoverCommands
 
     private static List<string> CheckDirectory(Invocation call)
     {
-        var etcd = DataDirectory.Options(call.Line);
-        EtcdDirectory directory;
-        bool isRunning;
+        var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
         try
         {
-            (directory, isRunning) = Read(new OsFileSystem(), etcd);
+            return TakeoverFiles.Find(files, etcd) switch
+            {
+                DirectoryOwner.Etcd => CheckSpace(call, etcd, EtcdDirectory.Verify(files, etcd)),
+                DirectoryOwner.TakenOver => throw new CtlException(ExitCode.Error, GoText.Of($"KvStore has already taken over {etcd.DataDirectory}")),
+                _ => throw new CtlException(ExitCode.Error, GoText.Of($"{etcd.DataDirectory} is not a data directory of etcd")),
+            };
         }
         catch (StorageException refused)
         {
             return [refused.Message];
         }
+    }
 
+    private static List<string> CheckSpace(Invocation call, NodeOptions etcd, EtcdDirectory directory)
+    {
         var (needed, free) = (EtcdDirectory.SpaceFor(directory.DatabaseBytes), new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace);
         Say(call, $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: etcd {directory.Version}, "
             + $"database {Size(directory.DatabaseBytes)}, needs up to {Size(needed)}, has {Size(free)} free");
         SayOrder(call, [.. directory.Members.Members.Select(static member => member.ToMessage())], leader: 0);
         if (free < needed)
             return [$"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag"];
-        Say(call, isRunning ? "this directory can be taken over; its keys were not read, because it is in use" : "this directory can be taken over");
+        // The log may have a disk of its own.
+        if (etcd.Wal.SegmentBytes - new DriveInfo(etcd.WalDirectory).AvailableFreeSpace is > 0 and var missing)
+            return [$"the disk of {etcd.WalDirectory} has too little space; free {Size(missing)} more"];
+        Say(call, "this directory can be taken over");
         return [];
-    }
-
-    private static (EtcdDirectory Directory, bool IsRunning) Read(OsFileSystem files, NodeOptions etcd)
-    {
-        if (TakeoverFiles.Find(files, etcd) is var owner and not DirectoryOwner.Etcd)
-        {
-            throw new CtlException(ExitCode.Error, GoText.Of(owner == DirectoryOwner.TakenOver
-                ? $"KvStore has already taken over {etcd.DataDirectory}"
-                : $"{etcd.DataDirectory} is not a data directory of etcd"));
-        }
-
-        try
-        {
-            using var held = EtcdDirectory.Hold(files, etcd);
-            var directory = EtcdDirectory.Read(files, etcd);
-            directory.CheckRecords();
-            return (directory, false);
-        }
-        catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
-        {
-            return (ReadWhileRunning(files, etcd, ReadAttempts), true);
-        }
-    }
-
-    private static EtcdDirectory ReadWhileRunning(OsFileSystem files, NodeOptions etcd, int attempts)
-    {
-        try
-        {
-            return EtcdDirectory.Read(files, etcd);
-        }
-        catch (StorageException) when (attempts > 1)
-        {
-            return ReadWhileRunning(files, etcd, attempts - 1);
-        }
     }
 
     private static async Task<List<string>> CheckClusterAsync(Invocation call)

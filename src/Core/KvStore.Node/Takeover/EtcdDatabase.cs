@@ -11,6 +11,9 @@ internal sealed record EtcdDatabase
 {
     public required string Path { get; init; }
 
+    /// <summary>True if etcd may be writing to it.</summary>
+    public required bool IsInUse { get; init; }
+
     /// <summary>Includes free pages.</summary>
     public required long Bytes { get; init; }
 
@@ -30,10 +33,10 @@ internal sealed record EtcdDatabase
 
     public required List<MemberId> Removed { get; init; }
 
-    public static EtcdDatabase Read(IFileSystem files, string path)
+    public static EtcdDatabase Read(IFileSystem files, string path, bool isInUse)
     {
         using var file = files.OpenForReading(path);
-        var source = SnapshotSource.Open(file, path);
+        var source = SnapshotSource.Open(file, path, isInUse);
         var (meta, cluster) = (Records(source, EtcdFile.Meta), Records(source, EtcdFile.Cluster));
         var version = cluster.TryGetValue("clusterVersion", out var text) ? Encoding.ASCII.GetString(text) : "3.0";
         var members = new List<Member>();
@@ -42,6 +45,7 @@ internal sealed record EtcdDatabase
         return new EtcdDatabase
         {
             Path = path,
+            IsInUse = isInUse,
             Bytes = source.TotalBytes,
             Index = new LogIndex(Number(EtcdFile.IndexKey)),
             Term = new Term(Number(EtcdFile.TermKey)),

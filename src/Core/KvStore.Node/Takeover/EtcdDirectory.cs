@@ -13,6 +13,9 @@ namespace KvStore.Node;
 /// <remarks>etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and from when it counts.</remarks>
 public sealed class EtcdDirectory
 {
+    /// <summary>A guess. Few attempts meet a change of the log's files, because etcd begins a segment every 64 MB, and deletes files every 30 s.</summary>
+    private const int AttemptsMax = 8;
+
     private readonly IFileSystem _files;
     private readonly NodeOptions _etcd;
     private readonly EtcdDatabase _database;
@@ -79,18 +82,22 @@ public sealed class EtcdDirectory
     /// <param name="files">The disk.</param>
     /// <param name="etcd">etcd's directories, and its flags for the election timeout and the number of learners.</param>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
-    public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) => Explained(etcd, () =>
+    public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) => Explained(etcd, () => Read(files, etcd, isInUse: false));
+
+    /// <summary>Reads all that a conversion reads, including every record of the database, and writes nothing. etcd may run meanwhile.</summary>
+    /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
+    public static EtcdDirectory Verify(IFileSystem files, NodeOptions etcd)
     {
-        var database = EtcdDatabase.Read(files, TakeoverFiles.DatabaseOf(etcd));
-        var applied = database.Index;
-        var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) => index > applied || EtcdRequests.IsAboutMembersOrV2(data));
-        if (log.Snapshot.Index > applied)
-            database = Received(files, etcd, log.Snapshot.Index);
-        RefuseVersion(database, log);
-        if (log.TermAt(database.Index) is { } term && term != database.Term)
-            throw EtcdRefusals.Unsettled($"entry {database.Index} has term {database.Term} in its database, but term {term} in its log");
-        return new EtcdDirectory(files, etcd, database, log);
-    });
+        try
+        {
+            using var held = Hold(files, etcd);
+            return Explained(etcd, () => ReadAll(files, etcd, isInUse: false));
+        }
+        catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
+        {
+            return Explained(etcd, () => ReadAllInUse(files, etcd));
+        }
+    }
 
     /// <summary>The members that have started, or were restored from a snapshot with keys. Another one may still begin with an empty directory.</summary>
     /// <param name="revision">The result of <see cref="Convert"/>.</param>
@@ -107,10 +114,6 @@ public sealed class EtcdDirectory
 
         return members;
     }
-
-    /// <summary>Reads every record of the database as a conversion does, and writes nothing.</summary>
-    /// <exception cref="StorageException">The database is damaged.</exception>
-    public void CheckRecords() => Explained(_etcd, () => Import(static _ => { }));
 
     /// <summary>
     /// Writes the log and the store to <see cref="TakeoverFiles.Converted"/>, in place of an earlier attempt. They are durable when this
@@ -139,11 +142,53 @@ public sealed class EtcdDirectory
         }
     }, DatabaseBytes);
 
+    private static EtcdDirectory Read(IFileSystem files, NodeOptions etcd, bool isInUse)
+    {
+        var database = EtcdDatabase.Read(files, TakeoverFiles.DatabaseOf(etcd), isInUse);
+        var applied = database.Index;
+        var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) => index > applied || EtcdRequests.IsAboutMembersOrV2(data));
+        // etcd has taken a snapshot while its log was read. It saves its database before that.
+        if (isInUse && log.Snapshot.Index > applied)
+            database = EtcdDatabase.Read(files, database.Path, isInUse);
+        if (log.Snapshot.Index > database.Index)
+            database = Received(files, etcd, log.Snapshot.Index, isInUse);
+        RefuseVersion(database, log);
+        if (log.TermAt(database.Index) is { } term && term != database.Term)
+            throw EtcdRefusals.Unsettled($"entry {database.Index} has term {database.Term} in its database, but term {term} in its log");
+        return new EtcdDirectory(files, etcd, database, log);
+    }
+
+    private static EtcdDirectory ReadAll(IFileSystem files, NodeOptions etcd, bool isInUse)
+    {
+        var directory = Read(files, etcd, isInUse);
+        directory.Import(static _ => { });
+        return directory;
+    }
+
+    /// <summary>A write that is under way, or a file that etcd shortens or deletes, looks like damage. But only damage is the same twice.</summary>
+    private static EtcdDirectory ReadAllInUse(IFileSystem files, NodeOptions etcd)
+    {
+        var last = "";
+        for (var attempt = 0; attempt < AttemptsMax; attempt++)
+        {
+            try
+            {
+                return ReadAll(files, etcd, isInUse: true);
+            }
+            catch (StorageException failed) when (failed.Message != last)
+            {
+                last = failed.Message;
+            }
+        }
+
+        throw new StorageException(StorageFailure.Io, $"etcd changed its files whenever they were read ({last}); try again, or while this etcd is stopped");
+    }
+
     /// <summary>etcd had received a snapshot, and ended before it replaced its database with it.</summary>
-    private static EtcdDatabase Received(IFileSystem files, NodeOptions etcd, LogIndex index)
+    private static EtcdDatabase Received(IFileSystem files, NodeOptions etcd, LogIndex index, bool isInUse)
     {
         var path = $"{etcd.StoreDirectory}/{index.Value:x16}.snap.db";
-        if (files.Exists(path) && EtcdDatabase.Read(files, path) is var received && received.Index >= index)
+        if (files.Exists(path) && EtcdDatabase.Read(files, path, isInUse) is var received && received.Index >= index)
             return received;
         throw EtcdRefusals.Damaged($"its log starts after entry {index}, but neither its database nor {path} has that entry");
     }
@@ -203,7 +248,7 @@ public sealed class EtcdDirectory
     private Revision Import(Action<StoreBatch> write)
     {
         using var file = _files.OpenForReading(_database.Path);
-        return SnapshotImport.Run(SnapshotSource.Open(file, _database.Path), write, bump: 0);
+        return SnapshotImport.Run(SnapshotSource.Open(file, _database.Path, _database.IsInUse), write, bump: 0);
     }
 
     /// <summary>Adds the directory to an error, and the remedy where the failed part cannot know it.</summary>

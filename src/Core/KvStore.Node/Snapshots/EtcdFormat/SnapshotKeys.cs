@@ -65,7 +65,7 @@ public sealed class SnapshotKeys
 
     public byte[] ValueOf(SnapshotKey key)
     {
-        var cursor = _keys.Inline is null ? new BoltCursor(_source.Pages, key.Page) : _source.Pages.Scan(_keys);
+        var cursor = _keys.Inline is null ? new BoltCursor(_source.Pages, _ => (key.Page, null)) : _source.Pages.Scan(_keys);
         while (cursor.MoveNext())
         {
             if (RevisionOf(cursor.Key, out _) == key.Modified)

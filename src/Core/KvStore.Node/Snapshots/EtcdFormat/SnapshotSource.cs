@@ -33,7 +33,10 @@ public sealed class SnapshotSource
     public bool HasSum => _file.Length % SectorBytes == SnapshotImage.SumBytes;
 
     /// <summary>The caller must close the file. Throws <see cref="StorageException"/> if it is not a snapshot.</summary>
-    public static SnapshotSource Open(IFile file, string name) => new(file, name, BoltFile.Open(file, name));
+    public static SnapshotSource Open(IFile file, string name) => Open(file, name, isInUse: false);
+
+    /// <summary>If etcd is using the file, each record is one that etcd has committed, but later ones may be of later transactions.</summary>
+    internal static SnapshotSource Open(IFile file, string name, bool isInUse) => new(file, name, BoltFile.Open(file, name, isInUse));
 
     /// <summary>Compares the file with the hash at its end. Throws if the hash is missing or does not match.</summary>
     public void CheckSum()

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvStore.Platform;
 using KvStore.Primitives;
 
 namespace KvStore.Node;
@@ -9,31 +10,23 @@ internal sealed class BoltCursor
     /// <summary>With two children per branch, this depth is enough for 2^48 leaves. A deeper tree must contain a loop.</summary>
     private const int DepthMax = 48;
 
-    private readonly BoltFile _file;
+    /// <summary>How many transactions of a file in use one move may try. It needs a few pages, so usually the second one does.</summary>
+    private const int TransactionsMax = 100;
+
+    private readonly FindRoot _findRoot;
     private readonly List<Frame> _path = [];
     private readonly ByteWriter _previous = new();
+    private BoltFile _file;
+    private bool _hasBegun;
     private ulong _visited;
     private int _depth;
     private bool _isFirst = true;
     private (int Key, int KeyBytes, int Value, int ValueBytes) _at;
 
-    public BoltCursor(BoltFile file, ulong root)
-    {
-        _file = file;
-        Enter(root);
-    }
+    public BoltCursor(BoltFile file, FindRoot findRoot) => (_file, _findRoot) = (file, findRoot);
 
-    /// <summary>For a small bucket, which is stored inside its parent's page.</summary>
-    public BoltCursor(BoltFile file, byte[] inline)
-    {
-        _file = file;
-        var frame = FrameAt(0);
-        frame.Buffer = inline;
-        frame.Begin(file, 0, inline.Length);
-        if (!frame.IsLeaf)
-            throw file.Corrupt(0, "an inline bucket is not a single leaf");
-        _depth = 1;
-    }
+    /// <summary>The root of the tree in one transaction. A small bucket has no page of its own, but is stored inside its parent's.</summary>
+    public delegate (ulong Page, byte[]? Inline) FindRoot(BoltFile file);
 
     public ReadOnlySpan<byte> Key => _path[_depth - 1].Buffer.AsSpan(_at.Key, _at.KeyBytes);
 
@@ -46,6 +39,45 @@ internal sealed class BoltCursor
     public bool IsBucket { get; private set; }
 
     public bool MoveNext()
+    {
+        for (var transactions = 1; ; transactions++)
+        {
+            try
+            {
+                if (!_hasBegun)
+                    Begin();
+                return Advance();
+            }
+            catch (StorageException) when (transactions < TransactionsMax && _file.IsOutdated)
+            {
+                (_file, _hasBegun) = (_file.Newest(), false);
+            }
+        }
+    }
+
+    /// <summary>Stands before the first key that was not returned yet.</summary>
+    private void Begin()
+    {
+        var (root, inline) = _findRoot(_file);
+        (_depth, _visited) = (0, 0);
+        if (inline is null)
+            Enter(root);
+        else
+            EnterInline(inline);
+        while (!_isFirst)
+        {
+            var frame = _path[_depth - 1];
+            while (frame.Next < frame.Count && frame.KeyAt(_file, frame.Next).SequenceCompareTo(_previous.WrittenSpan) <= 0)
+                frame.Next++;
+            if (frame.IsLeaf || frame.Next == 0)
+                break;
+            Enter(frame.ChildAt(_file, frame.Next - 1));
+        }
+
+        _hasBegun = true;
+    }
+
+    private bool Advance()
     {
         while (_depth > 0)
         {
@@ -79,6 +111,16 @@ internal sealed class BoltCursor
         var length = _file.ReadPage(id, ref frame.Buffer);
         frame.Begin(_file, id, length);
         _depth++;
+    }
+
+    private void EnterInline(byte[] page)
+    {
+        var frame = FrameAt(0);
+        frame.Buffer = page;
+        frame.Begin(_file, 0, page.Length);
+        if (!frame.IsLeaf)
+            throw _file.Corrupt(0, "an inline bucket is not a single leaf");
+        _depth = 1;
     }
 
     private void CheckOrder(ulong page)
@@ -129,9 +171,16 @@ internal sealed class BoltCursor
 
         public ulong ChildAt(BoltFile file, int index)
         {
-            var element = Element(index);
-            Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), BinaryPrimitives.ReadUInt32LittleEndian(element[4..]), 0);
-            return BinaryPrimitives.ReadUInt64LittleEndian(element[8..]);
+            KeyAt(file, index);
+            return BinaryPrimitives.ReadUInt64LittleEndian(Element(index)[8..]);
+        }
+
+        /// <summary>In a branch, this is the first key of the child.</summary>
+        public ReadOnlySpan<byte> KeyAt(BoltFile file, int index)
+        {
+            var element = Element(index)[(IsLeaf ? 4 : 0)..];
+            var keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
+            return Buffer.AsSpan(Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), keyBytes, 0), (int)keyBytes);
         }
 
         public ((int Key, int KeyBytes, int Value, int ValueBytes) At, bool IsBucket) ElementAt(BoltFile file, int index)

@@ -8,19 +8,24 @@ namespace KvStore.Node;
 /// A bbolt file, opened only for reading. The file is not trusted: every length, position and page number is checked before it is
 /// used. Errors are a <see cref="StorageException"/> with the page number.
 /// </summary>
+/// <remarks>
+/// An instance shows one transaction. In a file that is in use, a page of it can be overwritten as soon as the next one is committed. So
+/// a read then fails, and the cursor goes on in the newest transaction.
+/// </remarks>
 internal sealed class BoltFile
 {
     private readonly IFile _file;
     private readonly string _name;
+    private readonly bool _isInUse;
     private readonly ulong _root;
+    private readonly ulong _txid;
 
-    private BoltFile(IFile file, string name, int pageBytes, ulong root, ulong pages)
+    private BoltFile(IFile file, string name, bool isInUse, (int PageBytes, ulong Root, ulong Pages, ulong Txid) meta)
     {
         _file = file;
         _name = name;
-        PageBytes = pageBytes;
-        _root = root;
-        Pages = pages;
+        _isInUse = isInUse;
+        (PageBytes, _root, Pages, _txid) = meta;
     }
 
     public int PageBytes { get; }
@@ -30,7 +35,10 @@ internal sealed class BoltFile
 
     public long TotalBytes => (long)Pages * PageBytes;
 
-    public static BoltFile Open(IFile file, string name)
+    /// <summary>True if the file is in use, and has a later transaction now.</summary>
+    internal bool IsOutdated => _isInUse && (HasLaterMeta(0) || HasLaterMeta(PageBytes));
+
+    public static BoltFile Open(IFile file, string name, bool isInUse)
     {
         var best = default((int PageBytes, ulong Root, ulong Pages, ulong Txid));
         for (var pageBytes = BoltFormat.PageBytesMin; pageBytes <= BoltFormat.PageBytesMax; pageBytes *= 2)
@@ -47,14 +55,14 @@ internal sealed class BoltFile
             throw new StorageException(StorageFailure.Corrupt, $"{name}: not a snapshot: neither of its two meta pages is valid");
         if (best.Pages > (ulong)(file.Length / best.PageBytes))
             throw new StorageException(StorageFailure.Corrupt, $"{name}: the file is truncated: it has {file.Length} bytes, but should have {best.Pages} pages of {best.PageBytes} bytes");
-        return new BoltFile(file, name, best.PageBytes, best.Root, best.Pages);
+        return new BoltFile(file, name, isInUse, best);
     }
 
     /// <summary>The buckets, sorted by name.</summary>
     public IReadOnlyList<BoltBucket> Buckets()
     {
         var buckets = new List<BoltBucket>();
-        var cursor = new BoltCursor(this, _root);
+        var cursor = new BoltCursor(this, static file => (file._root, null));
         while (cursor.MoveNext())
         {
             if (!cursor.IsBucket || cursor.Value.Length < BoltFormat.BucketBytes)
@@ -68,7 +76,9 @@ internal sealed class BoltFile
     }
 
     public BoltCursor Scan(BoltBucket bucket) =>
-        bucket.Inline is { } page ? new BoltCursor(this, page) : new BoltCursor(this, bucket.Root);
+        new(this, file => file == this ? (bucket.Root, bucket.Inline) : file.RootOf(bucket.Name));
+
+    internal BoltFile Newest() => Open(_file, _name, _isInUse);
 
     /// <summary>Reads a page with its overflow pages into a buffer, which grows if necessary.</summary>
     internal int ReadPage(ulong id, ref byte[] buffer)
@@ -98,7 +108,14 @@ internal sealed class BoltFile
     {
         if (_file.ReadAt(((long)page * PageBytes) + from, buffer) != buffer.Length)
             throw Corrupt(page, "the file ends within the page");
+        if (IsOutdated)
+            throw new StorageException(StorageFailure.Io, $"{_name} changes faster than it can be read; try again");
     }
+
+    private (ulong Page, byte[]? Inline) RootOf(string name) =>
+        EtcdFile.Find(Buckets(), name) is { } bucket ? (bucket.Root, bucket.Inline) : throw Corrupt(_root, $"the bucket {name} is gone");
+
+    private bool HasLaterMeta(long at) => TryReadMeta(_file, at, out var meta) && meta.Txid > _txid;
 
     private static bool TryReadMeta(IFile file, long at, out (int PageBytes, ulong Root, ulong Pages, ulong Txid) meta)
     {
