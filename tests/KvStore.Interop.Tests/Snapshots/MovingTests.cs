@@ -30,7 +30,7 @@ public sealed class MovingTests
         var file = folder.Combine("etcd.db");
         await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
         (await RunAsync(Checkout.Ctl, "snapshot", "status", file)).Output.Should().Be(
-            (await RunAsync(Etcdutl, "snapshot", "status", file)).Output.TrimEnd() + ", \n");
+            await StatusSince36Async(file, there, version: ""));
 
         var data = folder.Combine("ours");
         using var ours = ServerProcess.OneMember(Checkout.Server, data);
@@ -50,7 +50,7 @@ public sealed class MovingTests
         var back = folder.Combine("ours.db");
         await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--dial-timeout=1m", "snapshot", "save", back, "--format", "etcd");
         (await RunAsync(Checkout.Ctl, "snapshot", "status", back)).Output.Should().Be(
-            (await RunAsync(Etcdutl, "snapshot", "status", back)).Output.TrimEnd() + ", 3.7.0\n");
+            await StatusSince36Async(back, here, version: "3.7.0"));
         var returned = folder.Combine("returned");
         using var again = ServerProcess.OneMember(Checkout.Etcd, returned);
         await RunAsync(Etcdutl, ["snapshot", "restore", back, "--data-dir", returned, .. Founding(again)]);
@@ -164,6 +164,14 @@ public sealed class MovingTests
             Checkout.Ctl, "snapshot", "restore", file, "--data-dir", folder.Combine("named"),
             "--initial-cluster", "default=http://localhost:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1");
         Directory.Exists(folder.Combine("named")).Should().BeTrue();
+    }
+
+    /// <summary>etcdutl 3.5 counts records in place of keys, and shows no version.</summary>
+    private static async Task<string> StatusSince36Async(string file, KvClient source, string version)
+    {
+        var fields = (await RunAsync(Etcdutl, "snapshot", "status", file)).Output.TrimEnd().Split(", ");
+        fields[2] = (await source.Kv.RangeAsync(All(countOnly: true))).Count.ToString(CultureInfo.InvariantCulture);
+        return $"{string.Join(", ", fields)}, {version}\n";
     }
 
     private static async Task<(int Code, string Error)> RestoreAsync(string program, TestFolder folder, string owner, string[] line)

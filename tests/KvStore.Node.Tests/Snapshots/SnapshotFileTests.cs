@@ -36,6 +36,10 @@ public sealed class SnapshotFileTests
         SnapshotFixture.Table(store, 'a').Should().HaveCount(3);
     }
 
+    /// <summary>Of 30 keys, each was written twice, and one was deleted.</summary>
+    [Fact]
+    public void Status_CountsTheKeysThatExist() => SnapshotStatus.Of(SnapshotFixture.Open(Small.Value)).TotalKeys.Should().Be(29);
+
     /// <summary>etcd 3.6 does not start with a file of a later version.</summary>
     [Fact]
     public void File_DuringADowngrade_HasTheTargetVersion()

@@ -34,7 +34,9 @@ public sealed class OneMachineTests : IDisposable
         await _machine.StartAsync();
         await _machine.ShellAsync("kvctl put spoiled value; kvctl snapshot save spoiled.db");
         var file = await File.ReadAllBytesAsync(_machine.PathOf("spoiled.db"));
-        file[file.AsSpan().IndexOf("\n\aspoiled"u8) + 1] = 0x7f;
+        // The key is created after its last change. Only --verify notices that.
+        var beforeCreation = "\n\aspoiled\u0010"u8.ToArray();
+        file[file.AsSpan().IndexOf(beforeCreation) + beforeCreation.Length] = 0x7f;
         SHA256.HashData(file.AsSpan(..^SHA256.HashSizeInBytes), file.AsSpan(^SHA256.HashSizeInBytes..));
         await File.WriteAllBytesAsync(_machine.PathOf("spoiled.db"), file);
         await _machine.ShellAsync("kvctl snapshot status spoiled.db");

@@ -75,6 +75,9 @@ public sealed class SnapshotKeys
         throw Damaged("the file has changed while it was read");
     }
 
+    /// <summary>The key of a record. The record that `--bump-revision` leaves has none.</summary>
+    internal static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> pair) => Field(pair, 1, out _);
+
     /// <summary>Keeps the newest version of the first keys after the one that is done. True if later keys had no room.</summary>
     private static bool Collect(SortedSet<SnapshotKey> found, IEnumerable<SnapshotKey> versions, SnapshotKey? done, long bytesMax)
     {
@@ -103,8 +106,7 @@ public sealed class SnapshotKeys
     {
         for (var cursor = _source.Pages.Scan(_keys); cursor.MoveNext() && RevisionOf(cursor.Key, out var isDeleted) is var revision && revision.Main <= at;)
         {
-            // The empty record that `--bump-revision` leaves has no key, so it is in no range.
-            var key = Field(cursor.Value, 1, out _);
+            var key = KeyOf(cursor.Value);
             if (end is [] ? key.SequenceEqual(first) : key.SequenceCompareTo(first) >= 0 && (end is [0] || key.SequenceCompareTo(end) < 0))
             {
                 yield return new SnapshotKey(key.ToArray(), Number(cursor.Value, 2), revision, Number(cursor.Value, 4), Number(cursor.Value, 6))
