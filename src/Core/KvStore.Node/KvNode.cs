@@ -209,6 +209,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         ElectionTicksMin = options.ElectionTicks,
         ElectionTicksMax = (2 * options.ElectionTicks) - 1,
         PreVote = options.PreVote,
+        ElectsEarly = options.ElectsEarly,
         UncommittedBytesMax = options.UncommittedBytesMax,
         ApplyBatchBytesMax = options.ApplyBatchBytesMax,
         BacklogBytesMax = options.BacklogBytesMax,

@@ -37,6 +37,9 @@ public sealed record NodeOptions
 
     public bool PreVote { get; init; } = true;
 
+    /// <summary>Do not wait an election timeout after the start. With <see cref="PreVote"/>, this disturbs no leader.</summary>
+    public bool ElectsEarly { get; init; }
+
     /// <summary>
     /// The maximum time that a proposal waits for a leader, and a read for its confirmation: 5 s for the work and two elections
     /// (etcd's request timeout). A longer time would only collect calls whose clients have given up.

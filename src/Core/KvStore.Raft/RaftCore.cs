@@ -45,6 +45,8 @@ public sealed class RaftCore
         _leader = new Leader(this);
         _role = _follower;
         ResetElectionTimer();
+        if (options.ElectsEarly)
+            ElectionElapsed = ElectionTimeout - ElectionTicksUnseen;
     }
 
     public RaftRole Role { get; private set; }

@@ -25,6 +25,9 @@ public sealed record RaftOptions
     /// <summary>Ask for votes before raising the term, so that a member that was disconnected does not replace a healthy leader (thesis §9.6).</summary>
     public bool PreVote { get; init; } = true;
 
+    /// <summary>Ask for votes soon after the start, as after losing the connection to a leader. For a member whose last leader is known to be gone.</summary>
+    public bool ElectsEarly { get; init; }
+
     /// <summary>A leader steps down if it has no quorum, and followers with a live leader grant no votes (thesis §6.2, §6.4).</summary>
     public bool CheckQuorum { get; init; } = true;
 

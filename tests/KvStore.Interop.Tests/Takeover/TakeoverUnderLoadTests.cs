@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Google.Protobuf;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
@@ -11,6 +12,9 @@ namespace KvStore.Interop.Tests;
 public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
 {
     private const string Converted = "converted etcd's data directory";
+
+    /// <summary>With 200 MB, the goal is 3 s. This leaves room for a busy machine.</summary>
+    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
     /// <summary>The lines of a start after which it may be killed.</summary>
     private static readonly string[] Steps = ["starting KvStore", "converting etcd's data directory", Converted, "opened the member"];
@@ -34,7 +38,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         await load.StartAsync();
 
         // The pause is measured in the guide's order. Five conversions at once would measure how the members share this machine.
-        var minority = seed % 5 == 4 && Megabytes == 0 ? [] : await MinorityAsync(cluster);
+        var (minority, rest) = seed % 5 == 4 && Megabytes == 0 ? ([], [.. Enumerable.Range(0, count)]) : await OrderAsync(cluster);
         await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
         await load.UntilMoreAsync();
         if (seed % 4 == 1 && minority is [var returning, ..])
@@ -45,8 +49,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             await ReplaceAsync(cluster, returning, random);
         }
 
-        var rest = Enumerable.Range(0, count).Except(minority).ToList();
-        await Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
+        await (minority.Count == 0 ? Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next())))) : ReplaceLastAsync(cluster, rest, random));
         await Task.WhenAll(cluster.Members.Select(static member => member.UntilReadyAsync()));
         await EtcdCluster.UntilAsync(
             () => cluster.Members.TrueForAll(member => File.Exists(cluster.PathOf(member.Name + "/member/snap/kvstore/compared"))),
@@ -56,7 +59,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
 
         var members = cluster.Members.ConvertAll(member => cluster.Client(user: null, member));
         await load.CheckAsync(members);
-        output.WriteLine($"{count} members, {minority.Count} first: writes paused for {load.LongestPause.TotalSeconds:F1} s");
+        output.WriteLine($"{count} members, {minority.Count} first, {Megabytes} MB: writes paused for {load.LongestPause.TotalSeconds:F1} s");
         var hash = await LastHashOfEtcdAsync(cluster, cluster.Members[rest[^1]]);
         foreach (var member in members)
             (await member.Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision })).Hash.Should().Be(hash.Value);
@@ -71,7 +74,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
 
         members.ForEach(static member => member.Dispose());
-        (Megabytes == 0 || load.LongestPause <= TimeSpan.FromSeconds(10)).Should().BeTrue($"writes paused for {load.LongestPause}");
+        (Megabytes == 0 || load.LongestPause <= PauseMax).Should().BeTrue($"writes paused for {load.LongestPause}");
     }
 
     private static int Number(string variable, int otherwise) =>
@@ -94,20 +97,46 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>The members that `kvctl takeover check` names first.</summary>
-    private static async Task<List<int>> MinorityAsync(EtcdCluster cluster)
+    /// <summary>The members that `kvctl takeover check` names first, and the others in the order in which it says to stop them.</summary>
+    private static async Task<(List<int> Minority, List<int> Others)> OrderAsync(EtcdCluster cluster)
     {
         var advice = await EtcdCluster.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]);
-        var names = advice.Split('\n').Single(static line => line.StartsWith("first: ", StringComparison.Ordinal)).Split(' ')[1..];
-        names.Should().HaveCount(cluster.Members.Count / 2, advice);
-        return [.. names.Select(name => cluster.Members.FindIndex(member => member.Name == name))];
+        List<int> Named(string pattern) =>
+        [
+            .. from names in Regex.Match(advice, pattern, RegexOptions.Multiline).Groups.Values.Skip(1)
+               from name in names.Value.Split(' ')
+               select cluster.Members.FindIndex(member => member.Name == name),
+        ];
+
+        var (minority, others) = (Named("^first: (.*)$"), Named(@"^stop order: (\w+) with SIGTERM; when it has ended, (.*) with SIGKILL$"));
+        minority.Should().HaveCount(cluster.Members.Count / 2, advice);
+        minority.Concat(others).Should().BeEquivalentTo(Enumerable.Range(0, cluster.Members.Count), advice);
+        return (minority, others);
+    }
+
+    private async Task ReplaceLastAsync(EtcdCluster cluster, List<int> order, Random random)
+    {
+        await StopAsync(cluster, order[0], isClean: true);
+        await Task.WhenAll(order.Skip(1).Select(member => StopAsync(cluster, member, isClean: false)));
+        await Task.WhenAll(order.Select(member => ConvertAsync(cluster, member, new Random(random.Next()))));
     }
 
     private async Task ReplaceAsync(EtcdCluster cluster, int member, Random random)
     {
-        var (clock, isClean) = (Stopwatch.StartNew(), random.Next(3) == 0);
+        await StopAsync(cluster, member, isClean: random.Next(3) == 0);
+        await ConvertAsync(cluster, member, random);
+    }
+
+    private async Task StopAsync(EtcdCluster cluster, int member, bool isClean)
+    {
+        var clock = Stopwatch.StartNew();
         await (isClean ? cluster.Members[member].TerminateAsync() : cluster.Members[member].KillAsync());
-        var stopped = clock.Elapsed;
+        output.WriteLine($"m{member + 1}: etcd ended after {clock.Elapsed.TotalSeconds:F1} s ({(isClean ? "SIGTERM" : "SIGKILL")})");
+    }
+
+    private async Task ConvertAsync(EtcdCluster cluster, int member, Random random)
+    {
+        var clock = Stopwatch.StartNew();
         if (Megabytes == 0 && random.Next(3) > 0)
         {
             await EtcdCluster.UntilLoggedAsync(cluster.Start(member, Checkout.Server), Steps[random.Next(Steps.Length)]);
@@ -115,7 +144,7 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
 
         await EtcdCluster.UntilLoggedAsync(cluster.Start(member, Checkout.Server), "opened the member");
-        output.WriteLine($"m{member + 1}: etcd ended after {stopped.TotalSeconds:F1} s ({(isClean ? "SIGTERM" : "SIGKILL")}), KvStore ran after {clock.Elapsed.TotalSeconds:F1} s");
+        output.WriteLine($"m{member + 1}: KvStore ran after {clock.Elapsed.TotalSeconds:F1} s");
     }
 
     /// <summary>etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it knew to be committed.</summary>

@@ -34,6 +34,18 @@ public sealed class TakeoverTests
         }
     }
 
+    [Fact]
+    public void LastMembers_AfterTheirConversion_WaitForNoElectionTimeout()
+    {
+        var cluster = Stopped(seed: 8, (8, 6, 2), (30, 25, 2), (30, 28, 2));
+        cluster.Members[0].Start();
+        cluster.Run(TimeSpan.FromSeconds(5));
+        foreach (var member in cluster.Members.Skip(1))
+            member.Start();
+        cluster.Run(TimeSpan.FromMilliseconds(600));
+        cluster.Members.Should().ContainSingle(member => member.Status.IsLeader);
+    }
+
     /// <summary>It does not vote, and the snapshot has the leader's last entry, so it appends nothing either.</summary>
     [Fact]
     public void LateMember_TakesOver_WhenItInstallsASnapshot()
@@ -280,7 +292,7 @@ public sealed class TakeoverTests
         // A simulated store is not on the simulated disk, so it does not go with its directory.
         platform.Stores.Destroy(TakeoverFiles.Converted(options).StoreDirectory + "/db-1");
         EtcdDirectory.Read(platform.Files, options).Convert(platform.Stores, static _ => { });
-        return (platform with { BeforePromise = Take }, TakeoverFiles.InUse(platform.Files, options));
+        return (platform with { BeforePromise = Take }, TakeoverFiles.InUse(platform.Files, options) with { ElectsEarly = true });
     }
 
     private static byte[] EtcdFiles(TestMember member) =>

@@ -154,6 +154,10 @@ internal static class TakeoverCommands
     /// A minority goes first, without the leader. Then the last members of etcd each have every committed entry, and need no snapshot
     /// from each other.
     /// </summary>
+    /// <remarks>
+    /// After SIGTERM, etcd waits up to 7 s for its clients' streams, and a leader as long for a successor. That does no harm while the
+    /// first of the last members ends, because the others serve. Then etcd has no majority, so the rest has nothing to finish.
+    /// </remarks>
     private static void SayOrder(Invocation call, List<Member> members, ulong leader)
     {
         var voters = members.Where(static member => !member.IsLearner)
@@ -163,6 +167,8 @@ internal static class TakeoverCommands
             [("first", voters.Take(minority)), ("together", voters.Skip(minority)), ("last", members.Where(static member => member.IsLearner))];
         foreach (var (when, step) in steps.Where(static step => step.Members.Any()))
             Say(call, $"{when}: {string.Join(' ', step.Select(NameOf).Order(StringComparer.Ordinal))}");
+        if (voters.Skip(minority).Select(NameOf).ToList() is [var head, _, ..] last)
+            Say(call, $"stop order: {head} with SIGTERM; when it has ended, {string.Join(' ', last.Skip(1))} with SIGKILL");
     }
 
     private static void RefuseArguments(Invocation call)

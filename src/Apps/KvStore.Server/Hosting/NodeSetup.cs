@@ -44,7 +44,13 @@ internal static class NodeSetup
             Seed = Entropy.NextSeed(),
         };
         // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way back.
-        var node = Options(options, entries, calls, tokens) with { PreVote = options.PreVote || takeover is not null, ForcesNewCluster = IsForced(options, logger) };
+        // Its leader was an etcd, and clients are waiting, so it asks early.
+        var node = Options(options, entries, calls, tokens) with
+        {
+            PreVote = options.PreVote || takeover is not null,
+            ElectsEarly = takeover is not null,
+            ForcesNewCluster = IsForced(options, logger),
+        };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
         return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop).ConfigureAwait(false));
     }
