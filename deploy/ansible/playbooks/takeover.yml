@@ -29,16 +29,18 @@
         etcd_service: "{{ kvstore_etcd_service | default('etcd') }}"
       when: inventory_hostname in kvstore_plan.first
 
-    - name: Stop etcd
+    - name: Stop the next etcd
       kvstore.cluster.machine:
         step: stop_etcd
         plan: "{{ kvstore_plan }}"
         etcd_service: "{{ kvstore_etcd_service | default('etcd') }}"
+      when: inventory_hostname in kvstore_plan.next
 
     - name: Start KvStore
       kvstore.cluster.machine:
-        step: start
+        step: switch_last
         plan: "{{ kvstore_plan }}"
+        etcd_service: "{{ kvstore_etcd_service | default('etcd') }}"
 
     - name: Wait until the members have compared their state
       kvstore.cluster.machine:

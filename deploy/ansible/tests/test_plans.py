@@ -4,10 +4,11 @@ import json
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from ansible_collections.kvstore.cluster.plugins.module_utils.member import Machine
 from ansible_collections.kvstore.cluster.plugins.module_utils.system import Failure
-from ansible_collections.kvstore.cluster.plugins.plugin_utils import backups, membership, rolling
+from ansible_collections.kvstore.cluster.plugins.plugin_utils import backups, membership, rolling, takeover
 from ansible_collections.kvstore.cluster.plugins.plugin_utils.site import Host, Site
 
 
@@ -34,6 +35,8 @@ class StandIn(Site):
     def kvctl(self, *arguments, endpoints=()):
         if arguments[:2] == ("snapshot", "bump"):
             return "200\n"
+        if arguments[0] == "takeover":
+            return "m1: etcd 3.5.30, database 1 MB\nfirst: m2\ntogether: m1 m3\nstop order: m3 with SIGTERM; when it has ended, m1 with SIGKILL\n"
         if arguments[0] == "cluster":
             return "changed: yes\n"
         answering = [number for url in endpoints if (number := int(url[9])) not in self.down]
@@ -109,6 +112,18 @@ class PlanTests(unittest.TestCase):
         for procedure in ("restore", "takeover"):
             for step in (membership.plan_create, rolling.plan_configure, rolling.plan_upgrade, rolling.plan_renew):
                 self.refuses(f"a {procedure} is unfinished", step, host(1), host(2), host(3, unfinished=[procedure]))
+
+    @mock.patch.object(backups, "backup", lambda site: {"note": ""})
+    def test_takeover_stops_one_etcd_in_order_while_it_has_a_majority(self):
+        def order(*hosts):
+            plan = self.plan(takeover.plan_takeover, *hosts)
+            return plan["first"], plan["next"]
+
+        etcd = {number: host(number, runs_etcd=True, has_data=False) for number in (1, 2, 3)}
+        switched = {number: host(number, unfinished=["takeover"]) for number in (2, 3)}
+        self.assertEqual(order(etcd[1], etcd[2], etcd[3]), (["m2"], ["m3"]))
+        self.assertEqual(order(etcd[1], switched[2], etcd[3]), (["m2"], ["m1"]))
+        self.assertEqual(order(etcd[1], switched[2], switched[3]), ([], []))
 
     def test_restore_leaves_out_only_members_that_are_down(self):
         self.record(1, 2, 3)

@@ -72,6 +72,18 @@ class Service:
             run("systemctl", "disable", "--", self.name)
         return self.stop() or self.is_enabled
 
+    def kill(self) -> bool:
+        """As `disable`, but the process gets no time to end."""
+        if not self.is_running:
+            return self.disable()
+        run("systemctl", "disable", "--no-reload", "--", self.name)
+        # Without the stop, systemd would start the process again. The kill fails if the process has ended by then.
+        run("systemctl", "stop", "--no-block", "--", self.name)
+        attempt("systemctl", "kill", "--signal=KILL", "--", self.name)
+        run("systemctl", "stop", "--", self.name)
+        attempt("systemctl", "reset-failed", "--", self.name)
+        return True
+
     def check_starting(self) -> None:
         """Fails if the process has ended since `restart`, whether or not systemd tries again."""
         has_ended = self._state["ActiveState"] in ("inactive", "failed") and not self._state.get("Job")

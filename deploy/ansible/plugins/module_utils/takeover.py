@@ -73,6 +73,11 @@ def stop_etcd(request: Request) -> bool:
     return Service(request.etcd_service).disable()
 
 
+def switch_last(request: Request) -> bool:
+    """Call this when etcd has lost its majority. After SIGTERM, it would wait for its clients and for a new leader, while writes pause."""
+    return Service(request.etcd_service).kill() | member.service().start()
+
+
 def switch_first(request: Request) -> bool:
     """Converts a member while etcd still has its majority. If that fails, the member runs etcd again."""
     began = 0.0 if member.service().is_running else time.time()

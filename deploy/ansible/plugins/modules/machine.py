@@ -30,7 +30,7 @@ STEPS = {step.__name__: step for step in (
     steps.install, steps.prepare, steps.start, steps.wait, steps.retire,
     steps.check, steps.change, steps.confirm, steps.put_back,
     steps.check_restore, steps.begin_restore, steps.restore, steps.end_restore,
-    takeover.adopt, takeover.switch_first, takeover.stop_etcd, takeover.end_takeover)}
+    takeover.adopt, takeover.switch_first, takeover.stop_etcd, takeover.switch_last, takeover.end_takeover)}
 
 
 def main() -> None:

@@ -25,7 +25,7 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.ExpectMembersAsync(1, 2, 3);
 
         await room.SetAsync();
-        await room.InterruptAsync("takeover", "Stop etcd");
+        await room.InterruptAsync("takeover", "Stop the next etcd");
         await room.PlayAsync("takeover");
         await room.RepeatAsync("takeover");
         (await room.OnEachAsync("systemctl show -P ActiveState -P UnitFileState etcd kvstore | xargs"))
