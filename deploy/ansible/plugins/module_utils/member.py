@@ -146,14 +146,19 @@ def write_settings(text: str) -> None:
     write(SETTINGS, text, status.st_mode & 0o640, status.st_gid)
 
 
-def check_settings(text: str, server: Path = SERVER, user: str | None = None) -> str:
-    """Returns the warnings, or fails if this program would not start. For a release without `kvstore check`, only the start shows that."""
-    if "kvstore check" not in attempt(server, "--help").stdout:
+def can_check(server: Path = SERVER) -> bool:
+    """For a release without `kvstore check`, only the start shows a wrong setting."""
+    return "kvstore check" in attempt(server, "--help").stdout
+
+
+def check_settings(text: str, server: Path = SERVER) -> str:
+    """Returns the warnings, or fails if this program would not start."""
+    if not can_check(server):
         return ""
     draft = STATE / "kvstore.env"
     write(draft, text)
     try:
-        return run(server, "check", "--user", user or service().user, "--env-file", draft)
+        return run(server, "check", "--user", service().user, "--env-file", draft)
     finally:
         draft.unlink()
 

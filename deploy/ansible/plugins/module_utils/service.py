@@ -6,13 +6,15 @@ from pathlib import Path
 
 from .system import Failure, attempt, run
 
+PROPERTIES = "ActiveState,SubState,MainPID,NRestarts,UnitFileState,User,Group,SupplementaryGroups,ExecStart,Job,FragmentPath,DropInPaths"
+
 
 class Service:
     """The state of a unit at one moment, and the commands that change it."""
 
     def __init__(self, name: str) -> None:
         self.name = name
-        shown = run("systemctl", "show", "--property=ActiveState,SubState,MainPID,NRestarts,UnitFileState,User,Group,ExecStart,Job", "--", name)
+        shown = run("systemctl", "show", f"--property={PROPERTIES}", "--", name)
         self._state = dict(line.split("=", 1) for line in shown.splitlines())
 
     @property
@@ -36,6 +38,15 @@ class Service:
     def group(self) -> str:
         """Empty for the user's own."""
         return self._state.get("Group", "")
+
+    @property
+    def further_groups(self) -> str:
+        return self._state.get("SupplementaryGroups", "")
+
+    @property
+    def files(self) -> list[Path]:
+        """The unit's own file, and then its drop-in files."""
+        return [Path(path) for path in (self._state["FragmentPath"], *self._state.get("DropInPaths", "").split())]
 
     @property
     def program(self) -> str:

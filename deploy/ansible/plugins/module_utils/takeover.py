@@ -11,13 +11,16 @@ import re
 import time
 from pathlib import Path
 
-from . import environment, member
-from .member import KVCTL, UNFINISHED, Machine
+from . import environment, member, trial
+from .member import KVCTL, SERVER, UNFINISHED, Machine
 from .service import Service
 from .steps import Request
 from .system import Failure, read_text, run, wait, write
 
 DROP_IN = Path("/etc/systemd/system/kvstore.service.d/takeover.conf")
+
+# The number of the capability that lets a process read and write the files of other users.
+CAP_DAC_OVERRIDE = 1
 
 
 def survey(request: Request) -> Machine:
@@ -57,16 +60,30 @@ def adopt(request: Request) -> bool:
     directories = {flag: flags[name] for flag, name in (("--data-dir", "ETCD_DATA_DIR"), ("--wal-dir", "ETCD_WAL_DIR")) if flags.get(name)}
     run(KVCTL, "takeover", "check", *(f"{flag}={path}" for flag, path in directories.items()))
     text = environment.with_settings("# The flags that etcd had.\n" + environment.render(flags), request.settings)
-    member.check_settings(text, user=etcd.user)
-
     logs = [os.path.dirname(output) for output in flags.get("ETCD_LOG_OUTPUTS", "").split(",") if output.startswith("/")]
-    writable = " ".join('"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", path).replace("%", "%%")) for path in [*directories.values(), *logs])
+    drop_in = _drop_in_for(etcd, writable=[*directories.values(), *logs])
+    if member.can_check():
+        trial.run_as(member.service(), f"{SERVER} check", text, {DROP_IN.name: drop_in}, request.timeout)
+
     write(UNFINISHED["takeover"], "")
     DROP_IN.parent.mkdir(exist_ok=True)
-    write(DROP_IN, f"# The member uses the files of etcd.\n[Service]\nUser={etcd.user}\nGroup={etcd.group}\nReadWritePaths={writable}\n", 0o644)
+    write(DROP_IN, drop_in, 0o644)
     member.write_settings(text)
     run("systemctl", "daemon-reload")
     return True
+
+
+def _drop_in_for(etcd: Service, writable: list[str]) -> str:
+    """Gives KvStore's service etcd's access to files."""
+    paths = " ".join('"{}"'.format(re.sub(r'["\\]', r"\\\g<0>", path).replace("%", "%%")) for path in writable)
+    lines = ["# The member uses the files of etcd.", "[Service]", f"User={etcd.user}", f"Group={etcd.group}", f"ReadWritePaths={paths}"]
+    if etcd.further_groups:
+        lines.append(f"SupplementaryGroups={etcd.further_groups}")
+    # KvStore's unit drops all capabilities, also those of root. Kubespray runs etcd as root, with files that only the user etcd may read.
+    capabilities = int(read_text(etcd.process / "status").partition("\nCapEff:")[2].split()[0], 16)
+    if capabilities & 1 << CAP_DAC_OVERRIDE:
+        lines += ["CapabilityBoundingSet=CAP_DAC_OVERRIDE", "AmbientCapabilities=CAP_DAC_OVERRIDE"]
+    return "\n".join(lines) + "\n"
 
 
 def stop_etcd(request: Request) -> bool:

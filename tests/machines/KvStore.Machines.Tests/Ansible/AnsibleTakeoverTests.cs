@@ -38,6 +38,79 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.ExpectMembersAsync(1, 2, 3);
     }
 
+    [Fact]
+    public async Task Takeover_OfKubesprayEtcd_IsCheckedAsTheServiceRuns_AndLosesNoWrite()
+    {
+        await using var room = new AnsibleRoom();
+        await room.OpenAsync(releases, 1, 2, 3);
+        await StartAsKubesprayAsync(room);
+        await room.StartWriterAsync();
+
+        // Root can read this file, but the unit hides its folder.
+        await room[2].ShellAsync("cp /etc/ssl/etcd/ssl/ca.crt /root");
+        await room.SetAsync("kvstore_settings: {ETCD_TRUSTED_CA_FILE: \"{{ '/root' if inventory_hostname == 'member2' else '/etc/ssl/etcd/ssl' }}/ca.crt\"}");
+        var processes = await room.OnEachAsync("systemctl show -P MainPID etcd");
+        (await room.FailAsync("takeover", "fails under the conditions of the service kvstore")).Should().Contain("/root/ca.crt");
+        (await room.OnEachAsync("systemctl show -P MainPID etcd")).Should().Equal(processes);
+
+        await room.SetAsync();
+        await room.PlayAsync("takeover");
+        await room.ExpectMembersAsync(1, 2, 3);
+        (await room.OnEachAsync("systemctl show -P ActiveState -P UnitFileState etcd kvstore | xargs")).Should().AllBe("inactive disabled active enabled");
+        (await room.OnEachAsync($"grep CapEff /proc/$({AnsibleRoom.Process})/status")).Should().AllBe("CapEff:\t0000000000000002");
+        await room.OnEachAsync("kvctl takeover finish --data-dir /var/lib/etcd");
+    }
+
+    /// <summary>etcd runs as root, but the folders of its data and its certificates are open only to the user etcd. Members use TLS too.</summary>
+    private static async Task StartAsKubesprayAsync(AnsibleRoom room)
+    {
+        await room.ShellAsync("kvctl cluster create member1=10.0.0.1 member2=10.0.0.2 member3=10.0.0.3");
+        for (var n = 1; n <= 3; n++)
+        {
+            await room.ShellAsync($"scp -q cluster/ca.crt cluster/member{n}.{{crt,key}} 10.0.0.{n}:");
+            await room[n].CopyAsync(Checkout.Etcd, "/usr/local/bin/");
+            await room[n].ShellAsync($$"""
+                useradd --system etcd
+                install -d -o etcd -m 700 /var/lib/etcd /etc/ssl/etcd /etc/ssl/etcd/ssl
+                install -o etcd -m 700 ~admin/*.crt ~admin/*.key /etc/ssl/etcd/ssl
+                cat > /etc/etcd.env <<END
+                ETCD_NAME=member{{n}}
+                ETCD_DATA_DIR=/var/lib/etcd
+                ETCD_LISTEN_CLIENT_URLS=https://10.0.0.{{n}}:2379,https://127.0.0.1:2379
+                ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.{{n}}:2379
+                ETCD_LISTEN_PEER_URLS=https://10.0.0.{{n}}:2380
+                ETCD_INITIAL_ADVERTISE_PEER_URLS=https://10.0.0.{{n}}:2380
+                ETCD_INITIAL_CLUSTER=member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,member3=https://10.0.0.3:2380
+                ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd
+                ETCD_PROXY=off
+                ETCD_ELECTION_TIMEOUT=5000
+                ETCD_HEARTBEAT_INTERVAL=250
+                ETCD_AUTO_COMPACTION_RETENTION=8
+                ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True
+                END
+                for side in ETCD ETCD_PEER; do
+                  printf "${side}_%s\n" CLIENT_CERT_AUTH=True TRUSTED_CA_FILE=/etc/ssl/etcd/ssl/ca.crt
+                  printf "${side}_%s=/etc/ssl/etcd/ssl/member{{n}}.%s\n" CERT_FILE crt KEY_FILE key
+                done >> /etc/etcd.env
+                cat > /etc/systemd/system/etcd.service <<END
+                [Service]
+                Type=notify
+                User=root
+                EnvironmentFile=/etc/etcd.env
+                ExecStart=/usr/local/bin/etcd
+                Restart=always
+                RestartSec=10s
+                TimeoutStartSec=infinity
+                [Install]
+                WantedBy=multi-user.target
+                END
+                systemctl enable --now --no-block etcd
+                """);
+        }
+
+        await room.OnEachAsync("systemctl start etcd");
+    }
+
     /// <summary>Debian's unit of etcd, with TLS for clients. Some of its settings are variables, and some are flags.</summary>
     private static async Task StartEtcdAsync(AnsibleRoom room)
     {
