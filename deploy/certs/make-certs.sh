@@ -48,8 +48,10 @@ case "$kind" in
     name=${3:?"a member needs a name"}
     hosts=${4:?"a member needs its host names and addresses"}
     names=""
+    # A certificate has an IPv6 address without its brackets and its zone.
+    hosts=${hosts//[][]/}
     for host in ${hosts//,/ }; do
-      if [[ "$host" =~ ^[0-9.]+$ || "$host" == *:* ]]; then names+=",IP:$host"; else names+=",DNS:$host"; fi
+      if [[ "$host" =~ ^[0-9.]+$ || "$host" == *:* ]]; then names+=",IP:${host%%%*}"; else names+=",DNS:$host"; fi
     done
     issue "$name" "serverAuth,clientAuth" "${names#,}"
     ;;

@@ -52,7 +52,7 @@ public sealed class AddressFlagTests
     [Fact]
     public void ListenersSocket_WithAPathTooLongForTheSystem_IsRefused()
     {
-        using var sockets = new ListenSockets(sharesPorts: false);
+        using var sockets = new ListenSockets(sharesPorts: false, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
         var url = "unix://" + new string('a', 107);
         var refusal = Invoking(() => sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", url)])).Should().ThrowExactly<StartException>().Which;
         refusal.Message.Should().Be($"--listen-client-urls: Failed to bind to address {url}: the path is too long; use a shorter one");

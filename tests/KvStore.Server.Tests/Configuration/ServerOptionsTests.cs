@@ -93,7 +93,7 @@ public sealed class ServerOptionsTests
     {
         var options = Read(["--name=a", "--listen-peer-urls=http://0.0.0.0:7"]);
         options.InitialCluster["a"].Should().Equal(options.AdvertisePeer);
-        options.AdvertisePeer.Should().ContainSingle().Which.Should().Be(DefaultHost.Find() is { } host ? $"http://{host}:7" : "http://localhost:2380");
+        options.AdvertisePeer.Should().ContainSingle().Which.Should().Be(DefaultHost.Find(isIpv4Only: false) is { } host ? $"http://{host}:7" : "http://localhost:2380");
     }
 
     [Fact]

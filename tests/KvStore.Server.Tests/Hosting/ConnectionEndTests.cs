@@ -13,7 +13,7 @@ public sealed class ConnectionEndTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    private readonly ListenSockets _sockets = new(sharesPorts: false);
+    private readonly ListenSockets _sockets = new(sharesPorts: false, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
     private readonly TaskCompletionSource<Socket> _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private WebApplication _listener = null!;
 

@@ -73,7 +73,7 @@ immutable: true
 {{- $service := print $name "." .Release.Namespace -}}
 {{- $names := list $peers (print $peers "." .Values.clusterDomain) $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) "localhost" -}}
 {{- /* No user can have this common name, so a member's certificate has no rights as a client. */ -}}
-{{- $server := dict "commonName" "KvStore member" "names" (concat $names .Values.tls.extraNames) "addresses" (prepend .Values.tls.extraAddresses "127.0.0.1") -}}
+{{- $server := dict "commonName" "KvStore member" "names" (concat $names .Values.tls.extraNames) "addresses" (concat (list "127.0.0.1" "::1") .Values.tls.extraAddresses) -}}
 {{- $all := dict (include "kvstore.serverSecret" .) $server (include "kvstore.clientSecret" .) (dict "commonName" "root") -}}
 {{- range keys .Values.auth.users -}}
 {{- $_ := set $all (print $name "-user-" .) (dict "commonName" .) -}}

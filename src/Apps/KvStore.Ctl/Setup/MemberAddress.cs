@@ -79,11 +79,18 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
     }
 
     private static string Url(string scheme, string host, int port) =>
-        FormattableString.Invariant($"{scheme}://{(host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host)}:{port}");
+        FormattableString.Invariant($"{scheme}://{(host.Contains(':', StringComparison.Ordinal) ? $"[{host.Replace("%", "%25", StringComparison.Ordinal)}]" : host)}:{port}");
 
     /// <summary>Null for anything that other machines cannot connect to. .NET also reads 10.0.1 and 010.0.0.1 as addresses, but they are typing errors.</summary>
     private static string? HostOf(string text)
     {
+        // The zone names an interface of the members' machines, so it stays as it is written.
+        if ((text is ['[', .. var inner, ']'] ? inner : text).Split('%') is [var local, var zone])
+        {
+            var isInterface = zone.Length > 0 && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.');
+            return isInterface && IPAddress.TryParse(local, out var onLink) && onLink.IsIPv6LinkLocal ? $"{onLink}%{zone}" : null;
+        }
+
         if (IPAddress.TryParse(text, out var address))
         {
             var isClear = address.AddressFamily == AddressFamily.InterNetwork ? address.ToString() == text : !text.Contains('%', StringComparison.Ordinal);

@@ -58,7 +58,7 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
     {
         CheckAdvertised("advertise-client-urls", options.AdvertiseClient, [.. options.ListenClient, .. options.ListenClientHttp]);
         CheckAdvertised("initial-advertise-peer-urls", options.AdvertisePeer, [.. options.ListenPeer]);
-        using var sockets = new ListenSockets(options.SharesPorts);
+        using var sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, Serilog.Core.Logger.None));
         foreach (var (flag, urls) in KvServer.ListenersOf(options))
         {
             foreach (var place in Listeners.ByPlace(urls))

@@ -10,27 +10,31 @@ namespace KvStore.Server;
 /// </summary>
 internal static class DefaultHost
 {
-    // A reserved address (RFC 5737). Connecting a UDP socket only chooses the route and sends nothing.
+    // Reserved addresses (RFC 5737, RFC 3849). Connecting a UDP socket only chooses the route and sends nothing.
     private static readonly IPEndPoint _elsewhere = new(IPAddress.Parse("192.0.2.1"), 9);
+    private static readonly IPEndPoint _elsewhereOnIpv6 = new(IPAddress.Parse("2001:db8::1"), 9);
 
-    /// <summary>Null on a machine without a route to other networks.</summary>
-    public static string? Find()
-    {
-        try
-        {
-            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-            socket.Connect(_elsewhere);
-            return (socket.LocalEndPoint as IPEndPoint)?.Address.ToString();
-        }
-        catch (SocketException)
-        {
-            return null;
-        }
-    }
+    /// <summary>As it stands in a URL; of IPv4 if the machine has both. Null on a machine without a route to other networks.</summary>
+    public static string? Find(bool isIpv4Only) =>
+        SourceFor(_elsewhere)?.ToString() ?? (!isIpv4Only && SourceFor(_elsewhereOnIpv6) is { IsIPv6LinkLocal: false } address ? $"[{address}]" : null);
 
     /// <summary>The URLs to advertise: the configured ones. If these are the default and the member listens on 0.0.0.0, a URL with the host.</summary>
     public static IReadOnlyList<string> Replace(IReadOnlyList<string> advertised, string defaultUrl, ServerUrl listen, string? host) =>
         host is not null && listen.Host == "0.0.0.0" && advertised is [var only] && only == defaultUrl
             ? [string.Create(CultureInfo.InvariantCulture, $"{only[..only.IndexOf(':', StringComparison.Ordinal)]}://{host}:{listen.Port}")]
             : advertised;
+
+    private static IPAddress? SourceFor(IPEndPoint destination)
+    {
+        try
+        {
+            using var socket = new Socket(destination.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            socket.Connect(destination);
+            return (socket.LocalEndPoint as IPEndPoint)?.Address;
+        }
+        catch (SocketException)
+        {
+            return null;
+        }
+    }
 }

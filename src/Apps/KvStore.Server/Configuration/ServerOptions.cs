@@ -95,6 +95,9 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<TimeSpan> GrpcKeepaliveTimeoutFlag = Limits.Duration("grpc-keepalive-timeout", "20s", "How long the server waits for the answer to a ping before it closes the connection.");
     public required TimeSpan KeepAliveTimeout { get; init; }
 
+    public static readonly ServerFlag<bool> ListenIpv4OnlyFlag = Member.Bool("listen-ipv4-only", "false", "Let 0.0.0.0 accept only IPv4. Otherwise it accepts IPv6, too.");
+    public bool ListensOnIpv4Only { get; } = Settings.Get(ListenIpv4OnlyFlag);
+
     public static readonly ServerFlag<bool> SocketReusePortFlag = Member.Bool("socket-reuse-port", "false", "Let another process listen on the same port.", key: "socket-options.reuse-port");
     public bool SharesPorts { get; } = Settings.Get(SocketReusePortFlag);
 

@@ -264,7 +264,7 @@ internal static class ServerOptionsReader
 
         var listen = settings.Get(listenFlag);
         return listen.Length > 0 && ServerUrl.Parse(listenFlag.Name, listen[0]) is { Host: "0.0.0.0" } everywhere
-            ? DefaultHost.Replace(given, flag.Default, everywhere, DefaultHost.Find())
+            ? DefaultHost.Replace(given, flag.Default, everywhere, DefaultHost.Find(settings.Get(ListenIpv4OnlyFlag)))
             : given;
     }
 

@@ -26,7 +26,7 @@ internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnly
     public Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
         // With TLS, the client has verified that the name belongs to this server.
-        if (!GrpcKestrel.IsEncrypted(http) && !IsAllowed(hosts, http.Request.Host.Host))
+        if (!GrpcKestrel.IsEncrypted(http) && !IsAllowedHost(http.Request.Host.Host))
             return RefuseHostAsync(http);
         if (IsMistakenForItsName(http))
             return WriteAsync(http, StatusCodes.Status400BadRequest, IgnoredName);
@@ -43,6 +43,9 @@ internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnly
         // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would stop neither.
         return origin.Length == 0 || IsAllowed(origins, origin) ? next(http) : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
     }
+
+    /// <summary>etcd lists an IPv6 address without its brackets.</summary>
+    private bool IsAllowedHost(string host) => IsAllowed(hosts, host) || (host is ['[', .. var address, ']'] && IsAllowed(hosts, address));
 
     private static bool IsAllowed(IReadOnlyCollection<string> list, string name) => list.Count == 0 || list.Contains(Any) || list.Contains(name);
 

@@ -74,7 +74,7 @@ internal sealed class KvServer : IAsyncDisposable
         _options = options;
         _logger = logger;
         _ending = ending;
-        _sockets = new ListenSockets(options.SharesPorts);
+        _sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         _descriptors = DescriptorBudget.Of(logger);
         _probes = new StartProbes(options, _sockets, _descriptors, logger);
         _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);

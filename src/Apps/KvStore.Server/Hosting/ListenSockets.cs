@@ -10,7 +10,8 @@ namespace KvStore.Server;
 /// They start to listen only when Kestrel takes them. Until then, connections are refused, and clients try the next endpoint at once.
 /// </summary>
 /// <param name="sharesPorts">--socket-reuse-port.</param>
-internal sealed class ListenSockets(bool sharesPorts) : IDisposable
+/// <param name="anyAddress">Decides which families 0.0.0.0 accepts.</param>
+internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : IDisposable
 {
     /// <summary>
     /// The bound sockets by the text of their address, because unix socket addresses compare equal only as text. Several sockets have the same address only
@@ -35,8 +36,15 @@ internal sealed class ListenSockets(bool sharesPorts) : IDisposable
     }
 
     /// <summary>Returns a socket for Kestrel, which closes it. If binding the address failed before, tries it again.</summary>
-    public Socket Take(EndPoint address) =>
-        _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var socket) ? socket : Make(address);
+    public Socket Take(EndPoint address)
+    {
+        var socket = _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
+        // 0.0.0.0 gets IPv6 only now, when all listeners are known: it leaves that family to one that names an IPv6 address with its port.
+        if (address is not IPEndPoint ip || !anyAddress.Widens(ip) || _addresses.Exists(other => SharePort(ip, other) && other.AddressFamily == AddressFamily.InterNetworkV6))
+            return socket ?? Make(address);
+        socket?.Dispose();
+        return anyAddress.Bind(ip, Make);
+    }
 
     /// <summary>Closes the sockets that Kestrel did not take.</summary>
     public void Dispose()
@@ -79,9 +87,9 @@ internal sealed class ListenSockets(bool sharesPorts) : IDisposable
     private void Bind(string flag, string url, EndPoint address)
     {
         // The system lets two sockets bind the same port until they listen, so conflicts between our own sockets are checked here.
-        if (address is IPEndPoint ip && !sharesPorts)
+        if (address is IPEndPoint ip)
         {
-            if (_addresses.Exists(other => Collide(ip, other)))
+            if (!sharesPorts && _addresses.Exists(other => Collide(ip, other)))
                 throw InUse(flag, url, null);
             _addresses.Add(ip);
         }
@@ -106,14 +114,20 @@ internal sealed class ListenSockets(bool sharesPorts) : IDisposable
         }
     }
 
-    private Socket Make(EndPoint address) =>
-        sharesPorts && address is IPEndPoint ip ? SharedPorts.Bind(ip) : SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+    private Socket Make(EndPoint address) => address switch
+    {
+        IPEndPoint ip when sharesPorts => SharedPorts.Bind(AnyAddress.Usable(ip)),
+        IPEndPoint ip => SocketTransportOptions.CreateDefaultBoundListenSocket(AnyAddress.Usable(ip)),
+        _ => SocketTransportOptions.CreateDefaultBoundListenSocket(address),
+    };
 
     private static StartException InUse(string flag, string url, SocketException? exception) =>
         new($"--{flag}: Failed to bind to address {url}: address already in use", exception);
 
     private static bool Collide(IPEndPoint one, IPEndPoint other) =>
-        one.Port == other.Port && one.Port != 0 && (Covers(one.Address, other.Address) || Covers(other.Address, one.Address));
+        SharePort(one, other) && (Covers(one.Address, other.Address) || Covers(other.Address, one.Address));
+
+    private static bool SharePort(IPEndPoint one, IPEndPoint other) => one.Port == other.Port && one.Port != 0;
 
     private static bool Covers(IPAddress wide, IPAddress narrow) =>
         wide.Equals(narrow) || wide.Equals(IPAddress.IPv6Any) || (wide.Equals(IPAddress.Any) && narrow.AddressFamily == AddressFamily.InterNetwork);

@@ -40,17 +40,17 @@ internal sealed class GatewayCommand : IProxyCommand
             OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),
             OnRefused = reason => logger.Warn("closing new connections", ("error", reason)),
         });
-        using var listener = Listen(_addresses.Listen);
+        using var listener = Listen(_addresses.Listen, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));
         logger.Info("ready to proxy client requests", ("address", listener.LocalEndPoint!.ToString()), ("endpoints", string.Join(',', targets.Select(static target => target.Endpoint.Text))));
         onReady();
         await gateway.RunAsync(listener, stop).ConfigureAwait(false);
     }
 
-    private static Socket Listen(IPEndPoint address)
+    private static Socket Listen(IPEndPoint address, AnyAddress anyAddress)
     {
         try
         {
-            var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(address);
+            var socket = anyAddress.Bind(address, SocketTransportOptions.CreateDefaultBoundListenSocket);
             socket.Listen();
             return socket;
         }

@@ -55,7 +55,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     public async Task ServeAsync(GrpcProxyOptions options, ILogger logger, Action onReady, CancellationToken stop)
     {
         var descriptors = DescriptorBudget.Of(logger);
-        using var sockets = new ListenSockets(sharesPorts: false);
+        using var sockets = new ListenSockets(sharesPorts: false, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));
         sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
         var proxy = new GrpcProxy(options);

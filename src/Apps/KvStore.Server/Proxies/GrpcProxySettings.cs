@@ -53,7 +53,7 @@ internal static class GrpcProxySettings
         var values = Clients.Flags.Where(flag => line.IsSet(flag) || flag == DataDir).ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
         if (!usesTls)
             values.Remove("cipher-suites");
-        values["listen-client-urls"] = values["advertise-client-urls"] = $"{(usesTls ? "https" : "http")}://{listen}";
+        values["listen-client-urls"] = values["advertise-client-urls"] = ProxyAddresses.UrlOf(usesTls ? "https" : "http", listen.ToString());
         values["log-level"] = line.Get(Debug) ? "debug" : "info";
         var hosting = ProxyProcess.ReadAsMember(values);
         line.Warnings.AddRange(hosting.Warnings.Where(static warning => warning.StartsWith("--cipher-suites", StringComparison.Ordinal)));

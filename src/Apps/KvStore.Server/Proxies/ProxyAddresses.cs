@@ -29,7 +29,7 @@ internal sealed class ProxyAddresses
     public ProxyAddresses(ProxyCommandLine line, AddressFlags flags, bool usesTls)
     {
         (_line, _flags) = (line, flags);
-        if (!MemberUrl.TryReadOwn("http://" + line.Get(flags.ListenAddr), out var url, out _))
+        if (!MemberUrl.TryReadOwn(UrlOf("http", line.Get(flags.ListenAddr)), out var url, out _))
             throw line.Invalid(flags.ListenAddr, "use the form host:port");
         var address = url.Host.Length == 0 ? IPAddress.IPv6Any : Resolve(url.Host).MinBy(static found => found.AddressFamily);
         Listen = new IPEndPoint(address ?? throw line.Invalid(flags.ListenAddr, "no such host"), url.Port);
@@ -40,6 +40,9 @@ internal sealed class ProxyAddresses
     public IPEndPoint Listen { get; }
 
     public bool UsesDns => _line.Get(_flags.DiscoverySrv).Length > 0;
+
+    /// <summary>A URL escapes the percent sign before the zone of an IPv6 address.</summary>
+    public static string UrlOf(string scheme, string hostAndPort) => $"{scheme}://{hostAndPort.Replace("%", "%25", StringComparison.Ordinal)}";
 
     /// <exception cref="StartException">The files cannot be used.</exception>
     public static TlsMaterial ReadCertificates(TlsFiles files)

@@ -5,6 +5,8 @@ internal sealed class AddressFlags(FlagGroup group)
 {
     public ServerFlag<string> ListenAddr { get; } = group.Text("listen-addr", "127.0.0.1:23790", "Host and port to listen on.");
 
+    public ServerFlag<bool> ListenIpv4Only { get; } = group.Bool("listen-ipv4-only", "false", "Let 0.0.0.0 accept only IPv4. Otherwise it accepts IPv6, too.");
+
     public ServerFlag<string[]> Endpoints { get; } = group.List("endpoints", "127.0.0.1:2379", "Client addresses of the members, separated by commas.");
 
     public ServerFlag<string> DiscoverySrv { get; } = group.Text("discovery-srv", "", "DNS domain whose SRV records list the endpoints.");

@@ -80,8 +80,10 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         }
     }
 
+    private Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken) => AddressRace.ConnectAsync(name.ToDial(), OpenSocket, options.Time, cancellationToken);
+
     // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an upgraded connection.
-    private async Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken)
+    private Socket OpenSocket()
     {
         var isTcp = name.SocketPath is null;
         var socket = isTcp
@@ -93,7 +95,6 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
                 SilentConnections.GiveUp(socket, LongTimes.Pause(silence), LongTimes.Pause(options.KeepAliveTimeout));
             if (isTcp && options.LocalAddress is { } own)
                 socket.Bind(new IPEndPoint(own, 0));
-            await socket.ConnectAsync(name.ToDial(), cancellationToken).ConfigureAwait(false);
             return socket;
         }
         catch

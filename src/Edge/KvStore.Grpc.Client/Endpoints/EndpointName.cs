@@ -86,7 +86,9 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     private static bool TryReadHost(string rest, out string host, out int port)
     {
         var authority = rest.Split(['/', '?', '#'], 2)[0];
-        authority = Uri.UnescapeDataString(authority[(authority.LastIndexOf('@') + 1)..]);
+        authority = authority[(authority.LastIndexOf('@') + 1)..];
+        // The zone of an IPv6 address may follow a plain percent sign, and begin with what looks like an escape.
+        authority = authority.StartsWith('[') ? authority.Replace("%25", "%", StringComparison.Ordinal) : Uri.UnescapeDataString(authority);
         if (!GoUrl.TrySplit(authority, out host, out var digits))
             GoUrl.TrySplit(string.Create(CultureInfo.InvariantCulture, $"{authority}:{DefaultPort}"), out host, out digits);
         var dialled = host.Length == 0 && authority.Length > 0 ? "localhost" : HostName.ToDial(host);

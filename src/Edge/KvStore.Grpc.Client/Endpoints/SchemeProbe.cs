@@ -19,7 +19,7 @@ internal static class SchemeProbe
             return connection.BeginsWithFrame() ? new DialException(ConnectionCause.Scheme, $"the server does not use TLS; use {clear}://, or give the server a certificate") : null;
         }
 
-        return await SendsCertificateAsync(connection, name.Host, cancellationToken).ConfigureAwait(false)
+        return await SendsCertificateAsync(connection, name.Address.Host, cancellationToken).ConfigureAwait(false)
             ? new DialException(ConnectionCause.Scheme, $"the server uses TLS; use {secure}://")
             : null;
     }

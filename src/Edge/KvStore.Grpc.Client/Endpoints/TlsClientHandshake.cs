@@ -87,7 +87,7 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
 
     private SslClientAuthenticationOptions Parameters(TlsMaterial material, Version http, Func<X509Certificate?, X509Chain?, bool> isAccepted) => new()
     {
-        TargetHost = options.ServerName ?? name.Host,
+        TargetHost = options.ServerName ?? name.Address.Host,
         EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
         ApplicationProtocols = [http == HttpVersion.Version11 ? SslApplicationProtocol.Http11 : SslApplicationProtocol.Http2],
         CertificateChainPolicy = HandshakePolicy.Create(),

@@ -24,7 +24,7 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
             while (await inner.AcceptAsync(cancellationToken).ConfigureAwait(false) is { } connection)
             {
                 if (limit.TryEnter())
-                    return new Counted(connection, limit);
+                    return new Counted(connection, limit) { LocalEndPoint = Plain(connection.LocalEndPoint), RemoteEndPoint = Plain(connection.RemoteEndPoint) };
                 connection.Abort(new ConnectionAbortedException("too many connections"));
                 await connection.DisposeAsync().ConfigureAwait(false);
             }
@@ -35,6 +35,10 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
         public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => inner.UnbindAsync(cancellationToken);
 
         public ValueTask DisposeAsync() => inner.DisposeAsync();
+
+        /// <summary>A socket of both families gives an IPv4 address in the form of IPv6. Logs should show it as its owner knows it.</summary>
+        private static EndPoint? Plain(EndPoint? address) =>
+            address is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port) : address;
     }
 
     /// <summary>Wraps a connection to notice its end.</summary>

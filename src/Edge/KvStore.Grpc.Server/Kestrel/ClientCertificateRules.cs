@@ -17,7 +17,7 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
         if (CertificateNames.Refusal(certificate, tls.AllowedCommonNames, tls.AllowedHostNames) is { } notAllowed)
             return notAllowed;
         return tls.VerifyRemoteAddress && remote is IPEndPoint address
-            ? await AddressRefusalAsync(certificate, Plain(address.Address), cancellationToken).ConfigureAwait(false)
+            ? await AddressRefusalAsync(certificate, AlternativeNames.Plain(address.Address), cancellationToken).ConfigureAwait(false)
             : null;
     }
 
@@ -42,7 +42,7 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
 
         foreach (var host in hosts.Where(host => !host.StartsWith("*.", StringComparison.Ordinal)))
         {
-            if ((await ForwardAsync(host, cancellationToken).ConfigureAwait(false)).Any(address => Plain(address).Equals(remote)))
+            if ((await ForwardAsync(host, cancellationToken).ConfigureAwait(false)).Any(address => AlternativeNames.Plain(address).Equals(remote)))
                 return null;
         }
 
@@ -65,6 +65,4 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
             return [];
         }
     }
-
-    private static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
 }

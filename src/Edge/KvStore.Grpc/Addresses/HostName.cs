@@ -20,8 +20,9 @@ internal static class HostName
     {
         if (host.Length > LengthMax + 1)
             return null;
+        // A zone is the name of an interface, in which case matters.
         if (IsIpv6(host))
-            return host.ToLowerInvariant();
+            return host.Split('%', 2) is [var address, var zone] ? $"{address.ToLowerInvariant()}%{zone}" : host.ToLowerInvariant();
         var name = ToAscii(host)?.ToLowerInvariant();
         return name is not null && !name.Contains(':', StringComparison.Ordinal) && (IPAddress.TryParse(name, out _) || IsDnsName(name)) ? name : null;
     }

@@ -53,7 +53,8 @@ internal sealed class AlternativeNames
     /// <summary>Whether the certificate is valid for that host name or address. A wildcard matches exactly one label, the first.</summary>
     public bool Match(string host)
     {
-        if (TryReadAddress(host.Length >= 3 && host[0] == '[' && host[^1] == ']' ? host[1..^1] : host, out var address))
+        var bare = host.Length >= 3 && host[0] == '[' && host[^1] == ']' ? host[1..^1] : host;
+        if (TryReadAddress(HostName.IsIpv6(bare) ? bare.Split('%')[0] : bare, out var address))
             return _addresses.Contains(address);
         var isHostName = IsHostName(host.EndsWith('.') ? host[..^1] : host, isPattern: false);
         return _hosts.Exists(pattern => isHostName && IsHostName(pattern, isPattern: true)
@@ -69,8 +70,8 @@ internal sealed class AlternativeNames
         return isAddress;
     }
 
-    /// <summary>Turns an IPv4 address inside an IPv6 address into the IPv4 address.</summary>
-    public static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+    /// <summary>The address as a certificate has it: without a zone, and an IPv4 address not inside one of IPv6.</summary>
+    public static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 
     private void Add(int tag, ReadOnlySpan<byte> bytes)
     {

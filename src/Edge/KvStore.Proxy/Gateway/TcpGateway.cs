@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using System.Net.Sockets;
+using KvStore.Grpc.Client;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
 
@@ -107,17 +108,16 @@ public sealed class TcpGateway(TcpGatewayOptions options)
         {
             using var late = new CancellationTokenSource(_connectTimeMax, options.Time);
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, closing);
-            var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
             try
             {
-                await socket.ConnectAsync(target.Endpoint.Host, target.Endpoint.Port, ending.Token).ConfigureAwait(false);
+                var socket = await AddressRace.ConnectAsync(target.Endpoint.ToDial(), static () => new Socket(SocketType.Stream, ProtocolType.Tcp), options.Time, ending.Token)
+                    .ConfigureAwait(false);
                 if (_targets.OnConnected(target))
                     options.OnActivated(target);
                 return (socket, target);
             }
             catch (Exception failure) when (failure is SocketException or OperationCanceledException)
             {
-                socket.Dispose();
                 closing.ThrowIfCancellationRequested();
                 OnFailed(target, failure is SocketException ? failure.Message : "timeout");
             }

@@ -30,7 +30,7 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
             using var stream = new SslStream(new NetworkStream(socket));
             await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
             {
-                TargetHost = tls?.ServerName ?? name.Host,
+                TargetHost = tls?.ServerName ?? name.Address.Host,
                 ApplicationProtocols = [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
                 AllowTlsResume = false,
                 CertificateChainPolicy = HandshakePolicy.Create(),

@@ -1,0 +1,74 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace KvStore.Grpc.Client;
+
+/// <summary>
+/// Connects to the first address of a host that answers (RFC 8305). A name often has an address of a family that a firewall drops. .NET tries
+/// one address after the other, and would spend the whole time limit on that one.
+/// </summary>
+internal static class AddressRace
+{
+    /// <summary>If an address takes longer than this to connect, the next one is tried in parallel (section 5).</summary>
+    private static readonly TimeSpan _headStart = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Throws the failure of the first address if none can be reached.</summary>
+    /// <param name="place">An address, or a name.</param>
+    /// <param name="open">Makes a socket for one attempt.</param>
+    /// <param name="time">Measures the head start.</param>
+    /// <param name="cancellationToken">Ends all attempts.</param>
+    public static async Task<Socket> ConnectAsync(EndPoint place, Func<Socket> open, TimeProvider time, CancellationToken cancellationToken)
+    {
+        if (place is not DnsEndPoint name)
+            return await AttemptAsync(place, open, cancellationToken).ConfigureAwait(false);
+        // A look-up that has begun cannot be cancelled.
+        var found = await Dns.GetHostAddressesAsync(name.Host, cancellationToken).WaitAsync(cancellationToken).ConfigureAwait(false);
+        var families = found.GroupBy(static address => address.AddressFamily);
+        var inTurn = families.SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank))).OrderBy(static ranked => ranked.Rank);
+        return found.Length > 0
+            ? await RaceAsync([.. inTurn.Select(ranked => new IPEndPoint(ranked.Address, name.Port))], open, time, cancellationToken).ConfigureAwait(false)
+            : throw new SocketException((int)SocketError.NoData);
+    }
+
+    private static async Task<Socket> RaceAsync(IPEndPoint[] addresses, Func<Socket> open, TimeProvider time, CancellationToken cancellationToken)
+    {
+        using var decided = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var attempts = new List<Task<Socket>>(addresses.Length);
+        Task<Socket>? winner = null;
+        while (winner is null && (attempts.Count < addresses.Length || attempts.Exists(static attempt => !attempt.IsCompleted)))
+        {
+            if (attempts.Count < addresses.Length)
+                attempts.Add(AttemptAsync(addresses[attempts.Count], open, decided.Token));
+            List<Task> awaited = [.. attempts.Where(static attempt => !attempt.IsFaulted && !attempt.IsCanceled)];
+            if (awaited.Count > 0 && attempts.Count < addresses.Length)
+                awaited.Add(Task.Delay(_headStart, time, decided.Token));
+            if (awaited.Count > 0)
+                await Task.WhenAny(awaited).ConfigureAwait(false);
+            winner = attempts.Find(static attempt => attempt.IsCompletedSuccessfully);
+        }
+
+        await decided.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(attempts.Cast<Task>()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        winner ??= attempts.Find(static attempt => attempt.IsCompletedSuccessfully);
+        foreach (var second in attempts.Where(attempt => attempt != winner && attempt.IsCompletedSuccessfully))
+            (await second.ConfigureAwait(false)).Dispose();
+        return await (winner ?? attempts[0]).ConfigureAwait(false);
+    }
+
+    private static async Task<Socket> AttemptAsync(EndPoint address, Func<Socket> open, CancellationToken cancellationToken)
+    {
+        if (address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6)
+            throw new SocketException((int)SocketError.NetworkUnreachable);
+        var socket = open();
+        try
+        {
+            await socket.ConnectAsync(address, cancellationToken).ConfigureAwait(false);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+}
