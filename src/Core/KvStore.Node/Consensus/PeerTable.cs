@@ -24,6 +24,7 @@ internal sealed class PeerTable
     private readonly SortedDictionary<MemberId, Instant> _told = [];
     private readonly HashSet<MemberId> _dismissed = [];
     private readonly List<MemberId> _gone = [];
+    private IReadOnlyList<string> _ownUrls = [];
     private Instant _now;
 
     /// <param name="network">Receives the addresses of each peer.</param>
@@ -34,8 +35,7 @@ internal sealed class PeerTable
     {
         _network = network;
         _self = self;
-        foreach (var member in toldAtStart)
-            Know(member);
+        Know(toldAtStart);
         Update(cluster);
     }
 
@@ -47,15 +47,15 @@ internal sealed class PeerTable
     public void Update(ClusterState cluster)
     {
         Cluster = cluster;
-        foreach (var member in Members.Members)
-            Know(member);
+        Know(Members.Members);
         foreach (var removed in Members.Removed)
         {
-            if (_known.ContainsKey(removed))
+            // At an address that another member has got, nobody is left to tell.
+            if (_known.TryGetValue(removed, out var urls) && !IsOfAMember(urls))
                 _leaving.TryAdd(removed, _now + _farewell);
-            else if (_dismissed.Add(removed))
+            else
                 // Also needed after a restart of this member: the network then refuses the removed member's connections and reports the reason (C1).
-                _network.RemovePeer(removed);
+                Dismiss(removed);
         }
     }
 
@@ -69,14 +69,7 @@ internal sealed class PeerTable
         }
 
         foreach (var member in _gone)
-        {
-            _leaving.Remove(member);
-            _known.Remove(member);
-            _told.Remove(member);
-            _dismissed.Add(member);
-            _network.RemovePeer(member);
-        }
-
+            Dismiss(member);
         _gone.Clear();
     }
 
@@ -108,14 +101,60 @@ internal sealed class PeerTable
         sender.SendRemoved(member);
     }
 
+    private void Dismiss(MemberId member)
+    {
+        _leaving.Remove(member);
+        _told.Remove(member);
+        if (_known.Remove(member) | _dismissed.Add(member))
+            _network.RemovePeer(member);
+    }
+
+    private void Know(IReadOnlyCollection<Member> members)
+    {
+        foreach (var member in members)
+        {
+            if (member.Id == _self)
+                _ownUrls = member.PeerUrls;
+        }
+
+        foreach (var member in members)
+            Know(member);
+    }
+
     private void Know(Member member)
     {
-        if (member.Id == _self || member.Id.IsNone || member.PeerUrls.Count == 0)
+        // A joining member reads in the log about the one that had its address before. It would dial itself.
+        if (member.Id == _self || member.Id.IsNone || member.PeerUrls.Count == 0 || Overlap(member.PeerUrls, _ownUrls))
             return;
         if (_known.TryGetValue(member.Id, out var urls) && AreEqual(urls, member.PeerUrls))
             return;
         _known[member.Id] = member.PeerUrls;
         _network.SetPeer(member.Id, member.PeerUrls);
+    }
+
+    private bool IsOfAMember(IReadOnlyList<string> urls)
+    {
+        foreach (var member in Members.Members)
+        {
+            if (Overlap(member.PeerUrls, urls))
+                return true;
+        }
+
+        return false;
+    }
+
+    private static bool Overlap(IReadOnlyList<string> left, IReadOnlyList<string> right)
+    {
+        foreach (var url in left)
+        {
+            foreach (var other in right)
+            {
+                if (url == other)
+                    return true;
+            }
+        }
+
+        return false;
     }
 
     private static bool AreEqual(IReadOnlyList<string> left, IReadOnlyList<string> right)
