@@ -7,11 +7,9 @@ namespace KvStore.PeerTransport.Tests;
 /// <summary>A transport with its listener and an inbox, without a node behind it.</summary>
 internal sealed class Member : IAsyncDisposable
 {
-    private Member(PeerNetwork network, GrpcHost host)
-    {
-        Network = network;
-        Host = host;
-    }
+    private int _calledBackStreams;
+
+    private Member(PeerNetwork network) => Network = network;
 
     public static readonly ClusterId Cluster = new(0xC1);
 
@@ -19,7 +17,10 @@ internal sealed class Member : IAsyncDisposable
 
     public RecordingInbox Inbox { get; } = new();
 
-    public GrpcHost Host { get; }
+    public GrpcHost Host { get; private set; } = null!;
+
+    /// <summary>The open connections for frames that peers have made at this member's request.</summary>
+    public int CalledBackStreams => Volatile.Read(ref _calledBackStreams);
 
     public MemberId Id => Network.Options.Self;
 
@@ -36,10 +37,19 @@ internal sealed class Member : IAsyncDisposable
             ReconnectFirst = TimeSpan.FromMilliseconds(10),
             ReconnectMax = TimeSpan.FromMilliseconds(50),
         };
-        var network = new PeerNetwork(change?.Invoke(options) ?? options, events);
-        var host = await GrpcHost.StartAsync(network.Register, network.MiddlewareOptions(new GrpcMiddlewareOptions()), tls: tls, port: port, rest: http => network.ReceiveAsync(http, CancellationToken.None));
-        return new Member(network, host);
+        var member = new Member(new PeerNetwork(change?.Invoke(options) ?? options, events));
+        member.Host = await member.ListenAtAsync(port, tls);
+        return member;
     }
+
+    public Task<GrpcHost> ListenAtAsync(int port, TlsServerOptions? tls = null) =>
+        GrpcHost.StartAsync(Network.Register, Network.MiddlewareOptions(new GrpcMiddlewareOptions()), tls: tls, port: port, rest: async http =>
+        {
+            var counted = PeerHandshake.TryReadChannel(http.Request.Headers[PeerHandshake.CallBackHeader], out _) ? 1 : 0;
+            Interlocked.Add(ref _calledBackStreams, counted);
+            await Network.ReceiveAsync(http, CancellationToken.None);
+            Interlocked.Add(ref _calledBackStreams, -counted);
+        });
 
     public void Meet(Member other) => Network.SetPeer(other.Id, other.Urls);
 

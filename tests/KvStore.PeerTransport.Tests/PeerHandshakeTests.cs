@@ -40,6 +40,22 @@ public sealed class PeerHandshakeTests
         (await heard.Task.WaitAsync(Patience)).Message.Should().Be("member ID mismatch: sent to 3, this is 2");
     }
 
+    /// <summary>Its address may be spelled in another way than the new member's, so only the answer shows it.</summary>
+    [Fact]
+    public async Task Member_RemovedAndReplacedAtItsAddress_IsNoLongerDialled()
+    {
+        var refusals = 0;
+        await using var a = await Member.StartAsync(1, new PeerEvents { OnRefusedByPeer = (_, _) => Interlocked.Increment(ref refusals) });
+        await using var successor = await Member.StartAsync(2);
+        var removed = new MemberId(3);
+        a.Network.RefuseStreamsOf(member => member == removed);
+        a.Network.SetPeer(removed, successor.Urls);
+        successor.Start();
+        a.Start();
+        SpinWait.SpinUntil(() => a.Network.WasRemoved(removed), Patience).Should().BeTrue();
+        (a.Network.TrySend(removed, PeerChannel.Control, new byte[1]), refusals).Should().Be((false, 0));
+    }
+
     [Fact]
     public async Task Member_Removed_IsCutOffAndTold()
     {

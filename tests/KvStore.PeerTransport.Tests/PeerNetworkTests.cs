@@ -176,8 +176,9 @@ public sealed class PeerNetworkTests
         b.Meet(a);
         await b.SendUntilTakenAsync(a, PeerChannel.Log, [1]).WaitAsync(Patience);
         await a.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience);
-        // a now dials b's (wrong) URL: b is a peer of a's, and unreachable.
-        (await a.Inbox.Unreachable.ReadAsync().AsTask().WaitAsync(Patience)).Should().Be(b.Id);
+        // b is now a peer of a's. Its URL is wrong, so it calls back.
+        await a.SendUntilTakenAsync(b, PeerChannel.Log, [2]).WaitAsync(Patience);
+        (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(2);
         port.Should().NotBe(0);
     }
 }

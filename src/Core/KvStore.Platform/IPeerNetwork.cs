@@ -67,11 +67,14 @@ public enum PeerFeatures
     /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
     CatchUpReports = 16,
 
+    /// <summary>On request, a member opens the connections that another one cannot open to it.</summary>
+    CallBacks = 32,
+
     /// <summary>A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.</summary>
     ComparedTables = 64,
 
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | ComparedTables,
+    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | CallBacks | ComparedTables,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

@@ -26,6 +26,15 @@ public sealed record PeerEvents
     /// <summary>We refused a connection: its address, the member ID that it sent, and the reason.</summary>
     public Action<EndPoint?, MemberId, string>? OnRefused { get; init; }
 
+    /// <summary>A peer answers, but only over connections that it opens itself. With the reason why ours fail.</summary>
+    public Action<MemberId, string>? OnOneWay { get; init; }
+
+    /// <summary>After <see cref="OnOneWay"/>: the peer can be reached at its URLs again.</summary>
+    public Action<MemberId>? OnTwoWay { get; init; }
+
+    /// <summary>A peer says that it cannot connect to this member.</summary>
+    public Action<MemberId>? OnOwnUrlUnreachable { get; init; }
+
     /// <summary>A measured round trip to a peer.</summary>
     public Action<MemberId, TimeSpan>? OnRoundTrip { get; init; }
 }
@@ -38,6 +47,7 @@ public sealed class PeerCounters(MemberId member)
     private long _framesDropped;
     private long _sendFailures;
     private long _receiveFailures;
+    private volatile bool _isOneWay;
 
     public MemberId Member { get; } = member;
 
@@ -51,6 +61,13 @@ public sealed class PeerCounters(MemberId member)
     public long SendFailures => Interlocked.Read(ref _sendFailures);
 
     public long ReceiveFailures => Interlocked.Read(ref _receiveFailures);
+
+    /// <summary>True while the peer answers only over connections that it opens itself.</summary>
+    public bool IsOneWay
+    {
+        get => _isOneWay;
+        internal set => _isOneWay = value;
+    }
 
     internal void OnSent(long bytes) => Interlocked.Add(ref _bytesSent, bytes);
 

@@ -40,6 +40,25 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         BinaryPrimitives.WriteInt32BigEndian(destination[1..], length);
     }
 
+    /// <summary>A frame with its prefix, for the caller to fill.</summary>
+    public static byte[] Allocate(int length)
+    {
+        var framed = new byte[HeadBytes + length];
+        WriteHead(framed, length);
+        return framed;
+    }
+
+    /// <summary>Reads one small frame and nothing beyond it, so that another reader can follow.</summary>
+    public static async Task<byte[]> ReadOneAsync(Stream stream, int lengthMax, CancellationToken cancellationToken)
+    {
+        var head = new byte[HeadBytes];
+        await stream.ReadExactlyAsync(head, cancellationToken).ConfigureAwait(false);
+        var length = BinaryPrimitives.ReadUInt32BigEndian(head.AsSpan(1));
+        var frame = length <= lengthMax ? new byte[length] : throw new GrpcException(GrpcTexts.TooLarge(length, lengthMax));
+        await stream.ReadExactlyAsync(frame, cancellationToken).ConfigureAwait(false);
+        return frame;
+    }
+
     /// <summary>Reads the next frame. False at the end of the stream; an end within a frame is an error.</summary>
     public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken)
     {
@@ -112,7 +131,7 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
 
 /// <summary>
 /// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one byte, then the text
-/// in UTF-8.
+/// in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
 /// </summary>
 internal static class PeerGoAway
 {
@@ -123,8 +142,7 @@ internal static class PeerGoAway
     public static byte[] Encode(in GrpcStatus status)
     {
         var text = Encoding.UTF8.GetBytes(status.Message);
-        var framed = new byte[PeerFrames.HeadBytes + 1 + text.Length];
-        PeerFrames.WriteHead(framed, 1 + text.Length);
+        var framed = PeerFrames.Allocate(1 + text.Length);
         framed[PeerFrames.HeadBytes] = (byte)status.Code;
         text.CopyTo(framed, PeerFrames.HeadBytes + 1);
         return framed;

@@ -10,7 +10,8 @@ namespace KvStore.PeerTransport;
 
 /// <summary>
 /// Connects this member to its peers. Each peer, channel and direction has its own connection, which is upgraded to a plain stream of
-/// frames. So a large frame never delays an election, and small frames avoid the cost of HTTP/2. Calls use gRPC on another connection. The
+/// frames. So a large frame never delays an election, and small frames avoid the cost of HTTP/2. Calls use gRPC on another connection. A
+/// peer that cannot be dialled is asked to open these connections itself (<see cref="PeerTransport.CallBacks"/>). The
 /// transport sends bytes and knows nothing about raft. Create it first, pass it to the node as its network, then start it with the node's
 /// inbox.
 /// </summary>
@@ -42,6 +43,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         Events = events ?? new PeerEvents();
         _jitter = new Prng(options.Seed);
         _receiver = new PeerReceiver(this);
+        CallBacks = new CallBacks(options);
     }
 
     public PeerTransportOptions Options { get; }
@@ -55,6 +57,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         .Select(static peer => (peer.Key, peer.Value.MemoryBytes.GetValueOrDefault()));
 
     internal PeerEvents Events { get; }
+
+    internal CallBacks CallBacks { get; }
 
     internal Func<MemberId, bool> IsLeaving { get; private set; } = static _ => false;
 
@@ -132,7 +136,7 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
             if (_isDisposed || urls.Count == 0 || (_links.TryGetValue(member, out var before) && before.Urls.SequenceEqual(urls)))
                 return;
             _removed.TryRemove(member, out _);
-            var link = new PeerLink(this, member, [.. urls], CountersOf(member), _jitter.Fork());
+            var link = new PeerLink(this, _receiver, member, [.. urls], CountersOf(member), _jitter.Fork());
             Retire(member);
             _links[member] = link;
             if (Inbox is not null)
@@ -218,100 +222,3 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 /// member yet.
 /// </summary>
 public delegate ValueTask<ReadOnlyMemory<byte>> PeerCallHandler(MemberId from, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
-
-/// <summary>
-/// All connections to one peer: a stream per channel, and one connection for calls. Created when the peer becomes known, replaced when its
-/// URLs change, and stopped when it is removed.
-/// </summary>
-internal sealed class PeerLink : IAsyncDisposable
-{
-    private readonly PeerNetwork _transport;
-    private readonly PeerStream[] _streams;
-    private readonly GrpcChannel _calls;
-    private readonly CancellationTokenSource _stop = new();
-    private Task _running = Task.CompletedTask;
-
-    public PeerLink(PeerNetwork transport, MemberId member, IReadOnlyList<string> urls, PeerCounters counters, Prng jitter)
-    {
-        _transport = transport;
-        Member = member;
-        Urls = urls;
-        Counters = counters;
-        _calls = OpenConnection();
-        _streams = [.. Enum.GetValues<PeerChannel>().Select(channel => new PeerStream(this, channel, jitter.Fork()))];
-    }
-
-    public MemberId Member { get; }
-
-    public IReadOnlyList<string> Urls { get; }
-
-    public PeerCounters Counters { get; }
-
-    public PeerTransportOptions Options => _transport.Options;
-
-    /// <summary>The maximum frame size that the peer accepts.</summary>
-    public int FrameBytesMax => _transport.FrameBytesMax(Member);
-
-    public PeerEvents Events => _transport.Events;
-
-    /// <summary>How long the stream for votes and log entries has been connected; null if it is not.</summary>
-    public TimeSpan? ConnectedFor => _streams[(int)PeerChannel.Log].ConnectedFor;
-
-    public void Start() => _running = Task.WhenAll([.. _streams.Select(stream => stream.RunAsync(_stop.Token)), ProbeAsync(_stop.Token)]);
-
-    public bool TrySend(PeerChannel channel, ReadOnlyMemory<byte> frame) => _streams[(int)channel].TrySend(frame);
-
-    public void OnUnreachable() => _transport.OnUnreachable(Member);
-
-    public async Task<ReadOnlyMemory<byte>> CallAsync(string method, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken)
-    {
-        var headers = Headers(Options.Gate?.BriefIntroduction);
-        headers.Add(PeerHandshake.MethodHeader, method);
-        return await _calls.UnaryAsync(PeerMethods.Call.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken).ConfigureAwait(false);
-    }
-
-    public Metadata Headers(string? introduction) => (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
-
-    /// <summary>Opens a connection to one of the peer's URLs, tried in turn.</summary>
-    public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _running.ConfigureAwait(false);
-        _calls.Dispose();
-        _stop.Dispose();
-    }
-
-    private async Task ProbeAsync(CancellationToken stop)
-    {
-        using var timer = new PeriodicTimer(Options.ProbeInterval, Options.Time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(stop).ConfigureAwait(false))
-                await ProbeOnceAsync(stop).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // the link was stopped
-        }
-    }
-
-    private async Task ProbeOnceAsync(CancellationToken stop)
-    {
-        // Streams last long, so the probes keep the peer's gate up to date.
-        var options = new CallOptions { Headers = Headers(Options.Gate?.Introduce()), Timeout = Options.ProbeInterval };
-        var begun = Options.Time.GetTimestamp();
-        try
-        {
-            await _calls.UnaryAsync(PeerMethods.Probe.Path, default, options, stop).ConfigureAwait(false);
-        }
-        catch (GrpcException)
-        {
-            return; // the streams already report the reason
-        }
-
-        var roundTrip = Options.Time.GetElapsedTime(begun);
-        Events.OnRoundTrip?.Invoke(Member, roundTrip);
-    }
-}

@@ -19,6 +19,9 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     /// <summary>Part of the protocol: a refusal has only a code and a text, and all releases begin this one with these words.</summary>
     private const string OtherClusterText = "cluster ID mismatch";
 
+    /// <summary>Part of the protocol, as <see cref="OtherClusterText"/> is.</summary>
+    private const string OtherMemberText = "member ID mismatch";
+
     internal const string ClusterHeader = "kv-cluster";
     internal const string FromHeader = "kv-from";
     internal const string ToHeader = "kv-to";
@@ -30,6 +33,8 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     internal const string ChannelHeader = "kv-channel";
     internal const string MethodHeader = "kv-method";
     internal const string IntroductionHeader = "kv-introduction";
+    internal const string CallBackHeader = "kv-call-back";
+    internal const string OneWayHeader = "kv-one-way";
 
     /// <summary>The maximum frame size that the sender accepts.</summary>
     public int FrameBytesMax { get; init; } = RequestSizes.FormerFrameBytesMax;
@@ -46,6 +51,10 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     /// <summary>True if the refusal comes from a member of a cluster with another ID.</summary>
     public static bool IsFromOtherCluster(GrpcStatus refusal) =>
         refusal.Code == StatusCode.FailedPrecondition && refusal.Message.StartsWith(OtherClusterText, StringComparison.Ordinal);
+
+    /// <summary>True if the refusal comes from a member of this cluster, but not from the one that was meant.</summary>
+    public static bool IsFromOtherMember(GrpcStatus refusal) =>
+        refusal.Code == StatusCode.FailedPrecondition && refusal.Message.StartsWith(OtherMemberText, StringComparison.Ordinal);
 
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
         new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls)
@@ -103,7 +112,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         if (Cluster != us.Cluster)
             return Refuse($"{OtherClusterText}: remote {Cluster}, local {us.Cluster}");
         if (To != us.Self)
-            return Refuse($"member ID mismatch: sent to {To}, this is {us.Self}");
+            return Refuse($"{OtherMemberText}: sent to {To}, this is {us.Self}");
         return From == us.Self || From.IsNone ? Refuse($"member ID {From} cannot be a peer of {us.Self}") : GrpcStatus.OK;
     }
 
@@ -139,7 +148,7 @@ internal static class PeerMethods
 
     /// <summary>
     /// The path for opening a stream. The connection is upgraded and then carries the <see cref="PeerFrames"/> of one channel in one
-    /// direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>.
+    /// direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. For <see cref="CallBacks"/>, the direction is the other one.
     /// </summary>
     public const string StreamPath = "/" + Service + "/Stream";
 

@@ -60,35 +60,65 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         string? Header(string name) => http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
         var remote = http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null;
         var isChannel = PeerHandshake.TryReadChannel(Header(PeerHandshake.ChannelHeader), out var channel);
-        var (refusal, handshake) = await CheckAsync(Header, remote, isCall: false, http.RequestAborted).ConfigureAwait(false);
-        if (refusal.IsOK && !isChannel)
-            refusal = new GrpcStatus(StatusCode.InvalidArgument, "unknown peer channel");
-        if (refusal.IsOK && transport.Inbox is null)
-            refusal = new GrpcStatus(StatusCode.Unavailable, "the member is starting");
-        if (refusal.IsOK && transport.IsLeaving(handshake.From))
-            refusal = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
+        var purpose = Header(PeerHandshake.CallBackHeader);
+        var (refusal, handshake) = await AdmitAsync(Header, remote, isChannel || purpose is not null, http.RequestAborted).ConfigureAwait(false);
         if (!refusal.IsOK)
         {
             Refuse(http, refusal);
             return;
         }
 
-        transport.Meet(handshake);
         if (http.Features.Get<IConnectionSocketFeature>() is { Socket: { ProtocolType: ProtocolType.Tcp } socket })
             SilentConnections.GiveUp(socket, transport.Options.KeepAlive, transport.Options.KeepAlive);
         http.Response.Headers.Upgrade = PeerMethods.StreamProtocol;
         var stream = await upgrade.UpgradeAsync().ConfigureAwait(false);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);
-        await DeliverAsync(stream, handshake.From, channel, ended).ConfigureAwait(false);
+        if (purpose is not null)
+            await transport.CallBacks.HandOverAsync(handshake.From, purpose, stream, http.Abort, ended.Token).ConfigureAwait(false);
+        else
+            await UntilEndAsync(stream, handshake.From, token => ReceiveDialledAsync(stream, handshake, channel, token), ended).ConfigureAwait(false);
     }
 
-    private async Task DeliverAsync(Stream stream, MemberId from, PeerChannel channel, CancellationTokenSource ended)
+    /// <summary>Checks the peer on a connection that this member has opened at its request, and receives until one side ends it.</summary>
+    public async Task ReceiveCalledBackAsync(MemberId peer, string purpose, Stream stream, CancellationToken cancellationToken)
+    {
+        var header = CallFrames.ReadHeaders(await PeerFrames.ReadOneAsync(stream, CallFrames.HeadersBytesMax, cancellationToken).ConfigureAwait(false));
+        var (verdict, handshake) = await AdmitAsync(header, remote: null, isKnownKind: true, cancellationToken).ConfigureAwait(false);
+        if (verdict.IsOK && handshake.From != peer)
+            verdict = new GrpcStatus(StatusCode.FailedPrecondition, $"member {handshake.From} answers in the place of {peer}");
+        await SayAsync(stream, verdict).ConfigureAwait(false);
+        if (!verdict.IsOK)
+            return;
+        Func<CancellationToken, Task> receive = PeerHandshake.TryReadChannel(purpose, out var channel)
+            ? token => DeliverAsync(stream, peer, channel, endsAtEmptyFrame: true, token)
+            : token => AnswerCarriedAsync(stream, peer, token);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        await UntilEndAsync(stream, peer, receive, ended).ConfigureAwait(false);
+    }
+
+    /// <summary>All checks of a new stream, whichever member has opened its connection. The handshake is valid only if the verdict is OK.</summary>
+    private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> AdmitAsync(
+        Func<string, string?> header, EndPoint? remote, bool isKnownKind, CancellationToken cancellationToken)
+    {
+        var (verdict, handshake) = await CheckAsync(header, remote, isCall: false, cancellationToken).ConfigureAwait(false);
+        if (verdict.IsOK && !isKnownKind)
+            verdict = new GrpcStatus(StatusCode.InvalidArgument, "unknown peer channel");
+        if (verdict.IsOK && transport.Inbox is null)
+            verdict = new GrpcStatus(StatusCode.Unavailable, "the member is starting");
+        if (verdict.IsOK && transport.IsLeaving(handshake.From))
+            verdict = new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText);
+        if (verdict.IsOK)
+            transport.Meet(handshake);
+        return (verdict, handshake);
+    }
+
+    private async Task UntilEndAsync(Stream stream, MemberId from, Func<CancellationToken, Task> receive, CancellationTokenSource ended)
     {
         var key = (from, Interlocked.Increment(ref _serials));
         _open[key] = ended;
         try
         {
-            await DeliverAsync(transport.Inbox!, from, channel, new PeerFrames(stream, transport.Options.FrameBytesMax), ended.Token).ConfigureAwait(false);
+            await receive(ended.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (transport.WasRemoved(from))
         {
@@ -109,10 +139,27 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
-    private async Task DeliverAsync(IPeerInbox inbox, MemberId from, PeerChannel channel, PeerFrames frames, CancellationToken ended)
+    /// <summary>An older release would take a request for a call-back for the end of its stream.</summary>
+    private async Task ReceiveDialledAsync(Stream stream, PeerHandshake peer, PeerChannel channel, CancellationToken ended)
     {
-        var counters = transport.CountersOf(from);
-        while (await frames.MoveNextAsync(ended).ConfigureAwait(false))
+        using var over = CancellationTokenSource.CreateLinkedTokenSource(ended);
+        var mayAsk = channel == PeerChannel.Control && peer.Features.HasFlag(PeerFeatures.CallBacks);
+        var asking = mayAsk ? transport.CallBacks.AskOnAsync(peer.From, stream, over.Token) : Task.CompletedTask;
+        try
+        {
+            await DeliverAsync(stream, peer.From, channel, endsAtEmptyFrame: false, ended).ConfigureAwait(false);
+        }
+        finally
+        {
+            await over.CancelAsync().ConfigureAwait(false);
+            await asking.ConfigureAwait(false);
+        }
+    }
+
+    private async Task DeliverAsync(Stream stream, MemberId from, PeerChannel channel, bool endsAtEmptyFrame, CancellationToken ended)
+    {
+        var (inbox, counters, frames) = (transport.Inbox!, transport.CountersOf(from), new PeerFrames(stream, transport.Options.FrameBytesMax));
+        while (await frames.MoveNextAsync(ended).ConfigureAwait(false) && !(endsAtEmptyFrame && frames.Current.IsEmpty))
         {
             // Copy the frame, because the buffer belongs to the connection.
             var frame = LargeArrays.CopyOf(frames.Current.Span);
@@ -153,24 +200,45 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     private async Task<EncodedAnswer> AnswerAsync(EncodedRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        var method = call.Header(PeerHandshake.MethodHeader) ?? "";
-        if (!_handlers.TryGetValue(method, out var entry))
-            throw new GrpcException(StatusCode.Unimplemented, $"unknown peer method {method}");
-        var isStranger = entry.IsOpenToStrangers && call.Header(PeerHandshake.FromHeader) is null;
-        var from = isStranger ? MemberId.None : (await AcceptAsync(call, isCall: true).ConfigureAwait(false)).From;
-        return new EncodedAnswer { Body = await entry.Handler(from, request.Bytes, call.CancellationToken).ConfigureAwait(false) };
+        return new EncodedAnswer { Body = await AnswerAsync(call.Header, call.RemoteEndPoint, request.Bytes, call.CancellationToken).ConfigureAwait(false) };
     }
 
     private async Task<EncodedAnswer> AnswerProbeAsync(EncodedRequest request, ServerCallContext context)
     {
-        await AcceptAsync(GrpcCall.Of(context), isCall: false).ConfigureAwait(false);
+        var call = GrpcCall.Of(context);
+        await AcceptAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken).ConfigureAwait(false);
         return new EncodedAnswer();
     }
 
-    /// <summary>The caller's handshake; throws if the caller is refused.</summary>
-    private async ValueTask<PeerHandshake> AcceptAsync(GrpcCall call, bool isCall)
+    private Task AnswerCarriedAsync(Stream stream, MemberId peer, CancellationToken ended)
     {
-        var (verdict, handshake) = await CheckAsync(call.Header, call.RemoteEndPoint, isCall, call.CancellationToken).ConfigureAwait(false);
+        var wasToldOneWay = false;
+        return new CarriedAnswers(transport.Options, async (header, request, cancelled) =>
+        {
+            if (header(PeerHandshake.MethodHeader) is not null)
+                return await AnswerAsync(header, remote: null, request, cancelled).ConfigureAwait(false);
+            await AcceptAsync(header, remote: null, isCall: false, cancelled).ConfigureAwait(false);
+            var isOneWay = header(PeerHandshake.OneWayHeader) is not null;
+            if (!Interlocked.Exchange(ref wasToldOneWay, isOneWay) && isOneWay)
+                transport.Events.OnOwnUrlUnreachable?.Invoke(peer);
+            return default;
+        }).RunAsync(stream, ended);
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(Func<string, string?> header, EndPoint? remote, ReadOnlyMemory<byte> request, CancellationToken cancelled)
+    {
+        var method = header(PeerHandshake.MethodHeader) ?? "";
+        if (!_handlers.TryGetValue(method, out var entry))
+            throw new GrpcException(StatusCode.Unimplemented, $"unknown peer method {method}");
+        var isStranger = entry.IsOpenToStrangers && header(PeerHandshake.FromHeader) is null;
+        var from = isStranger ? MemberId.None : (await AcceptAsync(header, remote, isCall: true, cancelled).ConfigureAwait(false)).From;
+        return await entry.Handler(from, request, cancelled).ConfigureAwait(false);
+    }
+
+    /// <summary>The caller's handshake; throws if the caller is refused.</summary>
+    private async ValueTask<PeerHandshake> AcceptAsync(Func<string, string?> header, EndPoint? remote, bool isCall, CancellationToken cancellationToken)
+    {
+        var (verdict, handshake) = await CheckAsync(header, remote, isCall, cancellationToken).ConfigureAwait(false);
         return verdict.IsOK ? handshake : throw new GrpcException(verdict);
     }
 

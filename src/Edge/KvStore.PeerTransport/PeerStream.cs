@@ -10,8 +10,11 @@ namespace KvStore.PeerTransport;
 /// Sends the frames of one channel to one peer, on a connection of its own, and connects again when it is lost.
 /// <code>
 ///   pausing ──► connecting ──accepted──► sending ──lost──► pausing (queue dropped, peer unreachable)
-///                    └──────refused or unreachable────────►┘
+///                    ├──────refused or unreachable────────►┤
+///                    └──called back──► sending ──lost─────►┘
+///                                         └──dialled at last──► sending
 /// </code>
+/// One connection sends at a time, and no frame is sent twice. Before it leaves a called-back one, it waits for the peer to take all frames.
 /// </summary>
 internal sealed class PeerStream
 {
@@ -83,11 +86,11 @@ internal sealed class PeerStream
         GrpcStatus end;
         try
         {
-            var asked = new CallOptions { Headers = Headers(), Timeout = _link.Options.ConnectTimeout };
-            await using var stream = await _connection.UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, asked, stop).ConfigureAwait(false);
+            var (dialled, calledBack) = await ConnectAsync(stop).ConfigureAwait(false);
             accepted = true;
             OnAccepted();
-            end = await SendAsync(stream, stop).ConfigureAwait(false);
+            await using var stream = dialled ?? await SendUntilDialledAsync(calledBack!, stop).ConfigureAwait(false);
+            end = await SendAsync(stream, stream.Dispose, leave: CancellationToken.None, stop).ConfigureAwait(false);
         }
         catch (GrpcException failure)
         {
@@ -105,21 +108,79 @@ internal sealed class PeerStream
         return accepted;
     }
 
-    private Metadata Headers()
+    /// <summary>One of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.</summary>
+    private async Task<(Stream? Dialled, CalledBackConnection? CalledBack)> ConnectAsync(CancellationToken stop)
+    {
+        try
+        {
+            return (await DialAsync(stop).ConfigureAwait(false), null);
+        }
+        catch (GrpcException failure) when (_link.CanCallBack && CallBacks.MayHelpAfter(failure.Status))
+        {
+            if (await _link.RequestCallBackAsync(PeerHandshake.ChannelName(_channel), stop).ConfigureAwait(false) is not { } calledBack)
+                throw;
+            _link.OnCalledBack();
+            return (null, calledBack);
+        }
+    }
+
+    private Task<Stream> DialAsync(CancellationToken stop)
     {
         var headers = _link.Headers(_link.Options.Gate?.Introduce());
         headers.Add(PeerHandshake.ChannelHeader, PeerHandshake.ChannelName(_channel));
-        return headers;
+        return _connection.UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, new CallOptions { Headers = headers, Timeout = _link.Options.ConnectTimeout }, stop);
     }
 
-    // Sends frames until the peer ends the stream or a write fails. Returns the reason.
-    private async Task<GrpcStatus> SendAsync(Stream stream, CancellationToken stop)
+    /// <summary>Returns a connection of our own, to go on with. Throws <see cref="GrpcException"/> if the called-back one is lost before there is one.</summary>
+    private async Task<Stream> SendUntilDialledAsync(CalledBackConnection calledBack, CancellationToken stop)
+    {
+        using var connection = calledBack;
+        using var lost = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        using var leave = new CancellationTokenSource();
+        var dialling = DialAgainAsync(leave, lost.Token);
+        GrpcStatus end;
+        try
+        {
+            end = await SendAsync(connection.Stream, connection.Abort, leave.Token, stop).ConfigureAwait(false);
+        }
+        finally
+        {
+            await lost.CancelAsync().ConfigureAwait(false);
+        }
+
+        return await dialling.ConfigureAwait(false) ?? throw new GrpcException(end);
+    }
+
+    /// <summary>Null if cancelled. Cancels <paramref name="found"/> when it has a connection.</summary>
+    private async Task<Stream?> DialAgainAsync(CancellationTokenSource found, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken).ConfigureAwait(false);
+                var stream = await DialAsync(cancellationToken).ConfigureAwait(false);
+                await found.CancelAsync().ConfigureAwait(false);
+                return stream;
+            }
+            catch (Exception failure) when (failure is GrpcException or OperationCanceledException)
+            {
+                // The link's probes report the reason.
+            }
+        }
+
+        return null;
+    }
+
+    // Sends frames until the peer ends the stream, a write fails, or it is time to leave. Returns the reason.
+    private async Task<GrpcStatus> SendAsync(Stream stream, Action close, CancellationToken leave, CancellationToken stop)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(over.Token, leave);
         var ended = EndOfStreamAsync(stream, over);
         try
         {
-            while (await _queue.WaitAsync(over.Token).ConfigureAwait(false))
+            while (await _queue.WaitAsync(waiting.Token).ConfigureAwait(false))
             {
                 // This code runs on the lane that made the frame. The lane writes small frames itself; for large ones, another thread takes over.
                 if (_queue.Bytes > _link.Options.LaneBytesMax)
@@ -127,13 +188,24 @@ internal sealed class PeerStream
                 await SendWaitingAsync(stream, over.Token).ConfigureAwait(false);
             }
         }
+        catch (OperationCanceledException) when (leave.IsCancellationRequested && !over.IsCancellationRequested)
+        {
+            await LeaveAsync(stream, ended, over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
         catch (Exception failure) when (failure is OperationCanceledException or IOException)
         {
             // The stream has ended, or the server is stopping. EndOfStreamAsync returns the reason.
         }
 
-        await stream.DisposeAsync().ConfigureAwait(false);
+        close();
         return await ended.ConfigureAwait(false);
+    }
+
+    /// <summary>The peer closes the connection when it has delivered all frames before the empty one, so later frames cannot overtake them.</summary>
+    private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
+    {
+        await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
+        await ended.WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, over).ConfigureAwait(false);
     }
 
     private async Task SendWaitingAsync(Stream stream, CancellationToken cancellationToken)
@@ -175,13 +247,19 @@ internal sealed class PeerStream
         _link.Counters.OnSent(length);
     }
 
-    private static async Task<GrpcStatus> EndOfStreamAsync(Stream stream, CancellationTokenSource over)
+    private async Task<GrpcStatus> EndOfStreamAsync(Stream stream, CancellationTokenSource over)
     {
         var said = new PeerFrames(stream, PeerGoAway.BytesMax);
         try
         {
-            await said.MoveNextAsync(CancellationToken.None).ConfigureAwait(false);
-            return PeerGoAway.Decode(said.Current.Span);
+            while (true)
+            {
+                await said.MoveNextAsync(CancellationToken.None).ConfigureAwait(false);
+                var status = PeerGoAway.Decode(said.Current.Span);
+                if (!status.IsOK)
+                    return status;
+                _link.OnCallBackRequest(status.Message);
+            }
         }
         catch (GrpcException failure)
         {
@@ -209,6 +287,8 @@ internal sealed class PeerStream
     private void OnLost(in GrpcStatus end, bool wasAccepted)
     {
         Volatile.Write(ref _isConnected, false);
+        if (_link.StopsAfter(end))
+            return;
         _link.Counters.OnSendFailure();
         // Drop the waiting frames, because they are outdated. Raft repeats what is still needed.
         _link.Counters.OnDropped(_queue.Drop());

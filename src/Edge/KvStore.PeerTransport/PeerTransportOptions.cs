@@ -82,8 +82,11 @@ public sealed record PeerTransportOptions
     /// </summary>
     public TimeSpan KeepAlive { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often the round trip to each peer is measured.</summary>
+    /// <summary>How often the round trip to each peer is measured, and how often a peer that had to call back is dialled again.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);
+
+    /// <summary>Cancelled when the member begins to stop. It then calls no peer back, which would report its closed port as a fault.</summary>
+    public CancellationToken Stopping { get; init; }
 
     /// <summary>Seed for random pauses; a random number in production.</summary>
     public ulong Seed { get; init; } = 1;

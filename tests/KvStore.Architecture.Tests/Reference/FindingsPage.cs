@@ -26,6 +26,7 @@ internal static class FindingsPage
         [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
         [Ailment.MemberCatchingUp] = (Warning, "A member runs, and receives a snapshot or old entries of the log."),
         [Ailment.MemberBehind] = (Warning, $"A member has yet to apply more than {Count(Of("HealthChecks.EntriesBehindMax"))} entries that were committed one `--interval` ago."),
+        [Ailment.PeerUrlUnreachable] = (Warning, "A member connects to others, which cannot connect to its peer URL."),
         [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
         [Ailment.KeyMemoryLow] = (Critical, $"The keys use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
         [Ailment.SpaceRunsOut] = (Warning, $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."),

@@ -21,7 +21,7 @@ public sealed class EtcdLineTests : ILogEventSink
     public void Peers_ComingAndGoing()
     {
         using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        var events = PeerLog.Events(logger, new PeerMetrics(), static () => { });
+        var events = PeerLog.Events(logger, new PeerMetrics(), static peer => peer.ToString(), static () => { });
         var peer = new MemberId(0xb);
         events.OnUnreachable!(peer, "refused");
         events.OnConnected!(peer, PeerChannel.Log);
@@ -37,7 +37,7 @@ public sealed class EtcdLineTests : ILogEventSink
     public void Peers_WithOtherIds()
     {
         using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        var events = PeerLog.Events(logger, new PeerMetrics(), static () => { });
+        var events = PeerLog.Events(logger, new PeerMetrics(), static peer => peer.ToString(), static () => { });
         events.OnRefused!(null, new MemberId(0xb), "member ID mismatch: sent to c, this is a");
         events.OnRefusedByPeer!(new MemberId(0xb), new Grpc.GrpcStatus(Grpc.StatusCode.FailedPrecondition, "cluster ID mismatch: remote 1, local 2"));
         _lines.Should().Contain(
@@ -51,7 +51,7 @@ public sealed class EtcdLineTests : ILogEventSink
     public void Peer_WithSeveralStreams_BecomesActiveAndInactiveOnce()
     {
         using var logger = new LoggerConfiguration().WriteTo.Sink(this).CreateLogger();
-        var events = PeerLog.Events(logger, new PeerMetrics(), static () => { });
+        var events = PeerLog.Events(logger, new PeerMetrics(), static peer => peer.ToString(), static () => { });
         foreach (var channel in Enum.GetValues<PeerChannel>())
             events.OnConnected!(new MemberId(0xb), channel);
         foreach (var channel in Enum.GetValues<PeerChannel>())

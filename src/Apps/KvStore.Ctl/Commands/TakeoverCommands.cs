@@ -104,6 +104,7 @@ internal static class TakeoverCommands
             problems.AddRange(Problems(status).Select(problem => $"{NameOf(member)}: {problem}"));
         }
 
+        await TakeoverPeerUrls.WarnAsync(call).ConfigureAwait(false);
         SayOrder(call, [.. members], leader);
         if (problems.Count == 0)
             Say(call, "this cluster can be taken over; also run this command with --data-dir on each member, to check its files and its disk");

@@ -203,7 +203,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (_archive is null)
             MemberArchive.RemoveQueue(_options);
         var peerOptions = _options.Memory.Limit(PeerOptions(_options, _node.Status.Cluster, _node.Status.Self));
-        _network = new PeerNetwork(peerOptions with { Gate = _gate }, PeerObservers());
+        _network = new PeerNetwork(peerOptions with { Gate = _gate, Stopping = _stopping.Token }, PeerObservers());
         _metrics.Network = _network;
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
@@ -316,7 +316,9 @@ internal sealed class KvServer : IAsyncDisposable
 
     private PeerEvents PeerObservers()
     {
-        var events = PeerLog.Events(_logger, _metrics.Peers, () => _wasToldRemoved = true);
+        string NameOf(MemberId peer) => _node!.Status.Members.Where(member => member.Id == peer)
+            .Select(static member => $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}").FirstOrDefault(peer.ToString());
+        var events = PeerLog.Events(_logger, _metrics.Peers, NameOf, () => _wasToldRemoved = true);
         return events with
         {
             OnRoundTrip = events.OnRoundTrip + ((peer, _) => _quorum.OnProbeAnswered(peer, _clock.Now)),

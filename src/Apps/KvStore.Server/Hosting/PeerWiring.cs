@@ -11,7 +11,7 @@ internal static class PeerLog
 {
     private const string ClusterMismatch = "cluster ID mismatch";
 
-    public static PeerEvents Events(ILogger logger, PeerMetrics metrics, Action onRemoved) => new()
+    public static PeerEvents Events(ILogger logger, PeerMetrics metrics, Func<MemberId, string> nameOf, Action onRemoved) => new()
     {
         OnConnected = (peer, channel) =>
         {
@@ -29,13 +29,13 @@ internal static class PeerLog
                 logger.Warn("peer became inactive (message send to peer failed)", ("peer-id", peer.ToString()), ("error", reason));
         },
         OnUnreachable = (peer, reason) => logger.Warn("failed to reach the peer URL", ("remote-member-id", peer.ToString()), ("error", reason)),
-        OnRefused = (remote, from, reason) =>
-        {
-            logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason));
-            // Start scripts wait for this line and for the one on the cluster ID, to find out that the data is of no use.
-            if (reason.StartsWith("member ID mismatch", StringComparison.Ordinal))
-                logger.Warn("ignored streaming request; ID mismatch", ("remote-peer-id-from", from.ToString()));
-        },
+        OnOneWay = (peer, reason) => logger.Warn(
+            "cannot connect to the peer URL of a member, which serves over its own connections; check its firewall and its address",
+            ("member", nameOf(peer)), ("remote-peer-id", peer.ToString()), ("error", reason)),
+        OnTwoWay = peer => logger.Info("the peer URL of a member can be reached again", ("member", nameOf(peer)), ("remote-peer-id", peer.ToString())),
+        OnOwnUrlUnreachable = peer => logger.Warn(
+            "another member cannot connect to this member's peer URL; check the firewall and --listen-peer-urls", ("member", nameOf(peer)), ("remote-peer-id", peer.ToString())),
+        OnRefused = new PeerRefusalLog(logger, TimeProvider.System).OnRefused,
         OnRefusedByPeer = (peer, status) =>
         {
             logger.Warn("a member rejected our connection", ("member", peer.ToString()), ("error", status.Message));

@@ -59,6 +59,7 @@ internal sealed class PeerMetrics
             ("etcd_network_peer_sent_failures_total", "To", peer => peer.SendFailures),
             ("etcd_network_peer_received_failures_total", "From", peer => peer.ReceiveFailures),
             ("kvstore_peer_dropped_messages_total", "To", peer => peer.FramesDropped),
+            ("kvstore_peer_url_unreachable", "To", peer => peer.IsOneWay ? 1 : 0),
         ];
         foreach (var (name, label, value) in families)
         {

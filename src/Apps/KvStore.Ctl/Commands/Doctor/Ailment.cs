@@ -16,6 +16,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment MemberNotStarted = new(nameof(MemberNotStarted));
     public static readonly Ailment MemberCatchingUp = new(nameof(MemberCatchingUp));
     public static readonly Ailment MemberBehind = new(nameof(MemberBehind));
+    public static readonly Ailment PeerUrlUnreachable = new(nameof(PeerUrlUnreachable));
     public static readonly Ailment SpaceLow = new(nameof(SpaceLow));
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
     public static readonly Ailment SpaceRunsOut = new(nameof(SpaceRunsOut));
@@ -38,7 +39,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment[] All =
     [
         NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick, MemberDown, MemberNotStarted,
-        MemberCatchingUp, MemberBehind,
+        MemberCatchingUp, MemberBehind, PeerUrlUnreachable,
         SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
         FileDescriptorsLow, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases, NoTls, NoAuthentication,
     ];

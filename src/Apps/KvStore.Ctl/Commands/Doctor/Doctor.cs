@@ -14,7 +14,8 @@ internal static class Doctor
     {
         Symptom[] symptoms =
         [
-            .. MembershipChecks.Of(cluster), .. HealthChecks.Of(cluster), .. SpaceChecks.Of(cluster), .. SpeedChecks.Of(cluster), .. SecurityChecks.Of(cluster),
+            .. MembershipChecks.Of(cluster), .. PeerUrlChecks.Of(cluster), .. HealthChecks.Of(cluster), .. SpaceChecks.Of(cluster), .. SpeedChecks.Of(cluster),
+            .. SecurityChecks.Of(cluster),
         ];
         var findings = symptoms.Where(symptom => !ignored.Contains(symptom.Ailment))
             .OrderByDescending(static symptom => symptom.Severity).ThenBy(static symptom => Array.IndexOf(Ailment.All, symptom.Ailment))

@@ -1,0 +1,31 @@
+using System.Collections.Concurrent;
+using System.Net;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.PeerTransport;
+using KvStore.Primitives;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>Logs the peers that this member refuses. They try again several times a second, so a refusal is repeated only now and then. Any thread.</summary>
+internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
+{
+    /// <summary>Far more than the members of a cluster cause. Callers choose their IDs, so any further refusals share one throttle.</summary>
+    private const int KindsMax = 256;
+
+    private readonly ConcurrentDictionary<(MemberId From, string Reason), LogThrottle> _kinds = new();
+    private readonly LogThrottle _others = new(time);
+
+    public void OnRefused(EndPoint? remote, MemberId from, string reason)
+    {
+        if (!_kinds.TryGetValue((from, reason), out var throttle))
+            throttle = _kinds.Count < KindsMax ? _kinds.GetOrAdd((from, reason), new LogThrottle(time)) : _others;
+        if (!throttle.IsToBeTold(out var count))
+            return;
+        logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason), ("rejected", count));
+        // Start scripts wait for this line and for the one on the cluster ID, to find out that the data is of no use.
+        if (PeerHandshake.IsFromOtherMember(new GrpcStatus(StatusCode.FailedPrecondition, reason)))
+            logger.Warn("ignored streaming request; ID mismatch", ("remote-peer-id-from", from.ToString()));
+    }
+}

@@ -1,0 +1,61 @@
+using System.Threading.Channels;
+using KvStore.Grpc.Client;
+using KvStore.Platform;
+
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// Opens the connections that one peer asks for because it cannot dial this member (see <see cref="CallBacks"/>), and receives on them.
+/// There is at most one for each purpose. Any thread.
+/// </summary>
+internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
+{
+    private readonly Dictionary<string, Channel<bool>> _requests = Enum.GetValues<PeerChannel>().Select(PeerHandshake.ChannelName).Append(CallBacks.ForCalls)
+        .ToDictionary(static purpose => purpose, static _ => Channel.CreateBounded<bool>(1), StringComparer.Ordinal);
+
+    /// <summary>An unknown purpose is ignored.</summary>
+    public void OnRequest(string purpose) => _requests.GetValueOrDefault(purpose)?.Writer.TryWrite(true);
+
+    /// <summary>Runs until cancelled, or until the member begins to stop.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop, link.Options.Stopping);
+        using var connection = link.OpenConnection();
+        await Task.WhenAll(_requests.Select(purpose => AnswerAsync(connection, purpose.Key, purpose.Value.Reader, ending.Token))).ConfigureAwait(false);
+    }
+
+    private async Task AnswerAsync(GrpcChannel connection, string purpose, ChannelReader<bool> requests, CancellationToken stop)
+    {
+        await ArrivalAsync(requests, stop).ConfigureAwait(false);
+        while (!stop.IsCancellationRequested && requests.TryRead(out _))
+        {
+            using var replaced = CancellationTokenSource.CreateLinkedTokenSource(stop);
+            var receiving = CallBackAsync(connection, purpose, replaced.Token);
+            // The peer asks only when it has no connection. So it has given up this one, even if that has not been noticed here.
+            await ArrivalAsync(requests, stop).ConfigureAwait(false);
+            await replaced.CancelAsync().ConfigureAwait(false);
+            await receiving.ConfigureAwait(false);
+        }
+    }
+
+    private static async Task ArrivalAsync(ChannelReader<bool> requests, CancellationToken stop) =>
+        await ((Task)requests.WaitToReadAsync(stop).AsTask()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private async Task CallBackAsync(GrpcChannel connection, string purpose, CancellationToken ended)
+    {
+        try
+        {
+            var headers = link.Headers(link.Options.Gate?.Introduce());
+            headers.Add(PeerHandshake.CallBackHeader, purpose);
+            var asked = new CallOptions { Headers = headers, Timeout = link.Options.ConnectTimeout };
+            await using var stream = await connection.UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, asked, ended).ConfigureAwait(false);
+            await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended).ConfigureAwait(false);
+        }
+#pragma warning disable CA1031 // After any failure the peer asks again, and this must still be there to answer. Our own streams report the reasons.
+        catch (Exception)
+#pragma warning restore CA1031
+        {
+            link.Counters.OnReceiveFailure();
+        }
+    }
+}

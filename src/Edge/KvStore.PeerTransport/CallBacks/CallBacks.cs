@@ -1,0 +1,134 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using KvStore.Grpc;
+using KvStore.Primitives;
+
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// Gets connections from peers that this member cannot dial (ADR 0066). It asks on the peer's control stream, against its direction, and
+/// the peer's <see cref="CallBackDialer"/> connects. Each side checks the other as if it had been dialled. Any thread.
+/// <code>
+///   this member                                      the peer
+///     ── status OK, with the purpose as text ──►                    on the peer's control stream
+///     ◄── upgrade, with kv-call-back: purpose ──                    a new connection; we check the peer
+///     ── one frame with our headers ──►                             the peer checks us
+///     ◄── status ──
+///     ── the frames of a channel, or calls ──►                      an empty frame ends a channel
+/// </code>
+/// </summary>
+internal sealed class CallBacks(PeerTransportOptions options)
+{
+    /// <summary>The purpose of the connection for <see cref="CarriedCalls"/>. The other purposes are the names of channels.</summary>
+    public const string ForCalls = "calls";
+
+    /// <summary>One request for each purpose.</summary>
+    private const int RequestsMax = 4;
+
+    private readonly ConcurrentDictionary<MemberId, Line> _lines = new();
+    private readonly ConcurrentDictionary<(MemberId Peer, string Purpose), TaskCompletionSource<CalledBackConnection>> _awaited = new();
+
+    /// <summary>False if the peer itself has refused us, as it would on any connection.</summary>
+    public static bool MayHelpAfter(GrpcStatus failure) =>
+        failure.Code is not (StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
+        || PeerHandshake.IsFromOtherCluster(failure) || PeerHandshake.IsFromOtherMember(failure);
+
+    public bool CanAsk(MemberId peer) => _lines.ContainsKey(peer);
+
+    /// <summary>Writes requests to the control stream of a peer that knows call-backs, until <paramref name="ended"/> is cancelled.</summary>
+    public async Task AskOnAsync(MemberId peer, Stream control, CancellationToken ended)
+    {
+        var line = _lines[peer] = new Line();
+        try
+        {
+            await foreach (var purpose in line.Requests.Reader.ReadAllAsync(ended).ConfigureAwait(false))
+                await control.WriteAsync(PeerGoAway.Encode(new GrpcStatus(StatusCode.OK, purpose)), ended).ConfigureAwait(false);
+        }
+        catch (Exception over) when (over is OperationCanceledException or IOException)
+        {
+            // The stream has ended.
+        }
+        finally
+        {
+            _lines.TryRemove(KeyValuePair.Create(peer, line));
+            line.Requests.Writer.Complete();
+            line.Ended.SetResult();
+        }
+    }
+
+    /// <summary>A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.</summary>
+    public async Task<CalledBackConnection?> RequestAsync(MemberId peer, string purpose, Metadata headers, CancellationToken stop)
+    {
+        if (!_lines.TryGetValue(peer, out var line))
+            return null;
+        using var late = new CancellationTokenSource(options.ConnectTimeout, options.Time);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
+        var arrival = _awaited[(peer, purpose)] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        line.Requests.Writer.TryWrite(purpose);
+        await ((Task)Task.WhenAny(arrival.Task, line.Ended.Task)).WaitAsync(ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _awaited.TryRemove(KeyValuePair.Create((peer, purpose), arrival));
+        if (arrival.TrySetCanceled(CancellationToken.None))
+            return null;
+        var connection = await arrival.Task.ConfigureAwait(false);
+        if (await IsAcceptedAsync(connection.Stream, headers, ending.Token).ConfigureAwait(false))
+            return connection;
+        connection.Dispose();
+        return null;
+    }
+
+    /// <summary>Gives the connection of a checked peer to the request that waits for it, and completes when it is no longer used.</summary>
+    /// <param name="peer">The member that has connected.</param>
+    /// <param name="purpose">What it says that the connection is for.</param>
+    /// <param name="stream">The upgraded connection.</param>
+    /// <param name="abort">Closes the connection. Not called after the task has completed.</param>
+    /// <param name="ended">Closes the connection, too.</param>
+    public async Task HandOverAsync(MemberId peer, string purpose, Stream stream, Action abort, CancellationToken ended)
+    {
+        using var connection = new CalledBackConnection(stream, abort);
+        await using var aborting = ended.Register(abort).ConfigureAwait(false);
+        if (_awaited.TryRemove((peer, purpose), out var arrival) && arrival.TrySetResult(connection))
+            await connection.Released.ConfigureAwait(false);
+    }
+
+    private static async Task<bool> IsAcceptedAsync(Stream stream, Metadata headers, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await stream.WriteAsync(CallFrames.Headers(headers), cancellationToken).ConfigureAwait(false);
+            return PeerGoAway.Decode(await PeerFrames.ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken).ConfigureAwait(false)).IsOK;
+        }
+        catch (Exception failed) when (failed is OperationCanceledException or IOException or GrpcException)
+        {
+            return false;
+        }
+    }
+
+    private sealed class Line
+    {
+        public Channel<string> Requests { get; } = Channel.CreateBounded<string>(RequestsMax);
+
+        public TaskCompletionSource Ended { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}
+
+/// <summary>A connection that a peer has opened on request. It belongs to a request of the web server, which lasts until it is disposed.</summary>
+internal sealed class CalledBackConnection(Stream stream, Action abort) : IDisposable
+{
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public Stream Stream => stream;
+
+    public Task Released => _released.Task;
+
+    /// <summary>Closes the connection, which ends a read or write that waits.</summary>
+    public void Abort() => abort();
+
+    /// <summary>No read or write may wait any more.</summary>
+    public void Dispose()
+    {
+        if (Released.IsCompleted)
+            return;
+        abort();
+        _released.SetResult();
+    }
+}

@@ -1,0 +1,171 @@
+using System.Threading.Channels;
+using KvStore.Grpc;
+using KvStore.Grpc.Client;
+using KvStore.Platform;
+using KvStore.Primitives;
+
+namespace KvStore.PeerTransport;
+
+/// <summary>
+/// All connections to one peer: a stream per channel, and one connection for calls. Created when the peer becomes known, replaced when its
+/// URLs change, and stopped when it is removed. Its probes find out whether the peer can be dialled, or only calls back.
+/// </summary>
+internal sealed class PeerLink : IAsyncDisposable
+{
+    private readonly PeerNetwork _transport;
+    private readonly PeerStream[] _streams;
+    private readonly GrpcChannel _calls;
+    private readonly CarriedCalls _carriedCalls;
+    private readonly CallBackDialer _dialer;
+    private readonly Channel<bool> _probeDue = Channel.CreateBounded<bool>(1);
+    private readonly CancellationTokenSource _stop = new();
+    private Task _running = Task.CompletedTask;
+
+    /// <summary>True from a call-back until a probe reaches the peer's URL. The cause may have passed, so this alone is not reported.</summary>
+    private volatile bool _hasCalledBack;
+
+    public PeerLink(PeerNetwork transport, PeerReceiver receiver, MemberId member, IReadOnlyList<string> urls, PeerCounters counters, Prng jitter)
+    {
+        _transport = transport;
+        Member = member;
+        Urls = urls;
+        Counters = counters;
+        _calls = OpenConnection();
+        _carriedCalls = new CarriedCalls(this);
+        _dialer = new CallBackDialer(this, receiver);
+        _streams = [.. Enum.GetValues<PeerChannel>().Select(channel => new PeerStream(this, channel, jitter.Fork()))];
+    }
+
+    public MemberId Member { get; }
+
+    public IReadOnlyList<string> Urls { get; }
+
+    public PeerCounters Counters { get; }
+
+    public PeerTransportOptions Options => _transport.Options;
+
+    /// <summary>The maximum frame size that the peer accepts.</summary>
+    public int FrameBytesMax => _transport.FrameBytesMax(Member);
+
+    public PeerEvents Events => _transport.Events;
+
+    /// <summary>How long the stream for votes and log entries has been connected; null if it is not.</summary>
+    public TimeSpan? ConnectedFor => _streams[(int)PeerChannel.Log].ConnectedFor;
+
+    /// <summary>True if the peer has a connection to this member, on which it can be asked to call back.</summary>
+    public bool CanCallBack => _transport.CallBacks.CanAsk(Member);
+
+    public void Start() => _running = Task.WhenAll(
+        [.. _streams.Select(stream => stream.RunAsync(_stop.Token)), ProbeAsync(_stop.Token), _carriedCalls.RunAsync(_stop.Token), _dialer.RunAsync(_stop.Token)]);
+
+    public bool TrySend(PeerChannel channel, ReadOnlyMemory<byte> frame) => _streams[(int)channel].TrySend(frame);
+
+    public void OnUnreachable() => _transport.OnUnreachable(Member);
+
+    /// <summary>Stops the link if the peer was removed and another member answers at its address. Nobody is left there to tell of the removal.</summary>
+    public bool StopsAfter(GrpcStatus refusal)
+    {
+        var isReplaced = PeerHandshake.IsFromOtherMember(refusal) && _transport.IsLeaving(Member);
+        if (isReplaced)
+            _transport.RemovePeer(Member);
+        return isReplaced;
+    }
+
+    public Task<ReadOnlyMemory<byte>> CallAsync(string method, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var headers = Headers(Options.Gate?.BriefIntroduction);
+        headers.Add(PeerHandshake.MethodHeader, method);
+        return _hasCalledBack && CanCallBack
+            ? _carriedCalls.CallAsync(headers, body, timeout, cancellationToken)
+            : DialAndCallAsync(PeerMethods.Call, headers, body, timeout, cancellationToken);
+    }
+
+    public Metadata Headers(string? introduction) => (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
+
+    /// <summary>Opens a connection to one of the peer's URLs, tried in turn.</summary>
+    public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
+
+    /// <inheritdoc cref="CallBacks.RequestAsync"/>
+    public Task<CalledBackConnection?> RequestCallBackAsync(string purpose, CancellationToken stop) =>
+        _transport.CallBacks.RequestAsync(Member, purpose, Headers(Options.Gate?.Introduce()), stop);
+
+    /// <summary>A stream had to be called back, so calls would not get through either.</summary>
+    public void OnCalledBack()
+    {
+        _hasCalledBack = true;
+        _probeDue.Writer.TryWrite(true);
+    }
+
+    /// <summary>The peer cannot dial this member.</summary>
+    public void OnCallBackRequest(string purpose) => _dialer.OnRequest(purpose);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        Counters.IsOneWay = false;
+        _calls.Dispose();
+        _stop.Dispose();
+    }
+
+    private async Task<ReadOnlyMemory<byte>> DialAndCallAsync(RpcMethod method, Metadata headers, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken) =>
+        await _calls.UnaryAsync(method.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken).ConfigureAwait(false);
+
+    private async Task ProbeAsync(CancellationToken stop)
+    {
+        using var timer = Options.Time.CreateTimer(_ => _probeDue.Writer.TryWrite(true), state: null, Options.ProbeInterval, Options.ProbeInterval);
+        try
+        {
+            while (await _probeDue.Reader.ReadAsync(stop).ConfigureAwait(false))
+            {
+                if (_hasCalledBack || (await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false) is { NeverSent: true } && CanCallBack))
+                    await CompareWaysAsync(stop).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // the link was stopped
+        }
+    }
+
+    /// <summary>The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a closed port.</summary>
+    private async Task CompareWaysAsync(CancellationToken stop)
+    {
+        var answers = await TryProbeAsync(isCarried: true, stop).ConfigureAwait(false) is null;
+        var failure = await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false);
+        stop.ThrowIfCancellationRequested();
+        var wasOneWay = Counters.IsOneWay;
+        if (failure is null || !CanCallBack)
+            Counters.IsOneWay = _hasCalledBack = false;
+        else if (answers)
+            Counters.IsOneWay = _hasCalledBack = true;
+
+        if (failure is null && wasOneWay)
+            Events.OnTwoWay?.Invoke(Member);
+        else if (failure is not null && !wasOneWay && Counters.IsOneWay)
+            Events.OnOneWay?.Invoke(Member, failure.Message);
+    }
+
+    /// <summary>Null if the peer has answered.</summary>
+    private async Task<GrpcException?> TryProbeAsync(bool isCarried, CancellationToken stop)
+    {
+        // Streams last long, so the probes keep the peer's gate up to date.
+        var headers = Headers(Options.Gate?.Introduce());
+        if (isCarried && Counters.IsOneWay)
+            headers.Add(PeerHandshake.OneWayHeader, "true");
+        var (begun, limit) = (Options.Time.GetTimestamp(), Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout);
+        try
+        {
+            await (isCarried
+                ? _carriedCalls.CallAsync(headers, default, limit, stop)
+                : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop)).ConfigureAwait(false);
+        }
+        catch (GrpcException failure)
+        {
+            return failure;
+        }
+
+        Events.OnRoundTrip?.Invoke(Member, Options.Time.GetElapsedTime(begun));
+        return null;
+    }
+}

@@ -1,0 +1,269 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Testing;
+
+namespace KvStore.PeerTransport.Tests;
+
+/// <summary>The member Open knows the member Closed at a port where that one does not listen. Closed can dial Open.</summary>
+public sealed class CallBackTests : IAsyncDisposable
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
+    private readonly int _closedPort = FreePorts.Take(1)[0];
+    private readonly TaskCompletionSource<string> _oneWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _twoWay = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<MemberId> _told = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly Gate _gateOfOpen = new("open");
+    private readonly Gate _gateOfClosed = new("closed");
+    private readonly List<Member> _members = [];
+    private int _disconnections;
+
+    private Member Open => _members[0];
+
+    private Member Closed => _members[1];
+
+    [Theory]
+    [InlineData(PeerChannel.Control, 100)]
+    [InlineData(PeerChannel.Log, 3_000_000)]
+    [InlineData(PeerChannel.Snapshot, 1_000_000)]
+    public async Task Frames_OfEveryChannel_Arrive(PeerChannel channel, int length)
+    {
+        await StartAsync();
+        await UntilConnectedAsync();
+        var frame = new byte[length];
+        new Random(1).NextBytes(frame);
+        await UntilAsync(() => Open.Network.TrySend(Closed.Id, channel, frame) && !Closed.Inbox.IsEmpty(channel));
+        var (from, arrived) = await Closed.Inbox.NextAsync(channel);
+        (from, arrived.AsSpan().SequenceEqual(frame)).Should().Be((Open.Id, true));
+        Closed.Network.FeaturesOf(Open.Id).Should().Be(PeerFeatures.All);
+    }
+
+    [Fact]
+    public async Task ClosedPort_IsReportedOnBothSides_AndProbesReachTheGate()
+    {
+        await StartAsync();
+        (await _oneWay.Task.WaitAsync(Patience)).Should().Contain("connection refused");
+        Open.Network.Counters.Single().IsOneWay.Should().BeTrue();
+        (await _told.Task.WaitAsync(Patience)).Should().Be(Open.Id);
+        _gateOfOpen.Name = "newer";
+        await UntilAsync(() => _gateOfClosed.LastAdmitted == "newer");
+    }
+
+    [Fact]
+    public async Task Port_ThatNeverAnswers_IsCalledBack()
+    {
+        using var silent = new TcpListener(IPAddress.Loopback, _closedPort);
+        silent.Start();
+        await StartAsync(connectTimeout: TimeSpan.FromSeconds(1));
+        await UntilConnectedAsync();
+        await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]);
+        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(7);
+    }
+
+    [Fact]
+    public async Task Address_OfAnotherMember_IsCalledBack()
+    {
+        await using var other = await Member.StartAsync(3, port: _closedPort);
+        await StartAsync();
+        (await _oneWay.Task.WaitAsync(Patience)).Should().Be("member ID mismatch: sent to 2, this is 3");
+        await Open.SendUntilTakenAsync(Closed, PeerChannel.Log, [7]).WaitAsync(Patience);
+        (await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(7);
+    }
+
+    [Fact]
+    public async Task Calls_AreAnswered_Refused_AndCancelled_AsOverGrpc()
+    {
+        await StartAsync();
+        await UntilConnectedAsync();
+        var (begun, cancelled) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        Closed.Network.Handle("echo", (from, request, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>((byte[])[(byte)from.Value, .. request.Span]));
+        Closed.Network.Handle("refuse", (_, _, _) => throw new GrpcException(StatusCode.FailedPrecondition, "not a learner"));
+        Closed.Network.Handle("hang", async (_, _, ended) =>
+        {
+            begun.TrySetResult();
+            await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancelled.TrySetResult();
+            return default;
+        });
+
+        using var giveUp = new CancellationTokenSource();
+        var hanging = FailureOfAsync("hang", 0, Patience, giveUp.Token);
+        var answers = await Task.WhenAll(Enumerable.Range(0, 200).Select(i => Open.Network.CallAsync(Closed.Id, "echo", new[] { (byte)i }, Patience)));
+        answers.Select(static answer => (answer.Span[0], answer.Span[1])).Should().Equal(Enumerable.Range(0, 200).Select(static i => ((byte)1, (byte)i)));
+        await begun.Task.WaitAsync(Patience);
+        await giveUp.CancelAsync();
+        (await hanging).Code.Should().Be(StatusCode.Canceled);
+        await cancelled.Task.WaitAsync(Patience);
+
+        var max = Open.Network.Options.CallBytesMax;
+        (await Open.Network.CallAsync(Closed.Id, "echo", new byte[max], Patience)).Length.Should().Be(max + 1);
+        (await FailureOfAsync("echo", max + 1, Patience)).Should().Be(GrpcTexts.TooLarge(max + 1, max));
+        (await FailureOfAsync("refuse", 0, Patience)).Should().Be(new GrpcStatus(StatusCode.FailedPrecondition, "not a learner"));
+        (await FailureOfAsync("nothing", 0, Patience)).Should().Be(new GrpcStatus(StatusCode.Unimplemented, "unknown peer method nothing"));
+        (await FailureOfAsync("hang", 0, TimeSpan.FromMilliseconds(50))).Code.Should().Be(StatusCode.DeadlineExceeded);
+        _gateOfClosed.Refuses = true;
+        (await FailureOfAsync("echo", 0, Patience)).Should().Be(Gate.Refusal);
+    }
+
+    [Fact]
+    public async Task Call_WhoseMemberStops_FailsAtOnce_AndTheLossIsReported()
+    {
+        await StartAsync();
+        await UntilConnectedAsync();
+        var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Closed.Network.Handle("hang", async (_, _, _) =>
+        {
+            begun.SetResult();
+            return await new TaskCompletionSource<ReadOnlyMemory<byte>>().Task;
+        });
+        var hanging = FailureOfAsync("hang", 0, TimeSpan.FromHours(1));
+        await begun.Task.WaitAsync(Patience);
+        await Closed.Network.DisposeAsync();
+        (await hanging.WaitAsync(Patience)).Code.Should().Be(StatusCode.Unavailable);
+        await UntilAsync(() => Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay);
+    }
+
+    /// <summary>The receiver is slow, so the called-back connection is full of frames when the port opens.</summary>
+    [Fact]
+    public async Task Port_ThatOpensAgain_IsUsed_WithEveryFrameOnceAndInOrder()
+    {
+        await StartAsync();
+        await UntilConnectedAsync();
+        var offers = 0;
+        Closed.Inbox.Takes = _ => Interlocked.Increment(ref offers) % 10 != 0;
+        var sent = 0;
+        void Send(int frames)
+        {
+            for (var i = 0; i < frames; i++)
+                Open.Network.TrySend(Closed.Id, PeerChannel.Log, BitConverter.GetBytes(sent++)).Should().BeTrue();
+        }
+
+        Send(3000);
+        await using var port = await Closed.ListenAtAsync(_closedPort);
+        await UntilAsync(() =>
+        {
+            Send(20);
+            return _twoWay.Task.IsCompleted && Open.CalledBackStreams == 0;
+        });
+        Send(20);
+        for (var expected = 0; expected < sent; expected++)
+            BitConverter.ToInt32((await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame).Should().Be(expected);
+        (Closed.Inbox.IsEmpty(PeerChannel.Log), _disconnections, Open.Network.Counters.Single().IsOneWay).Should().Be((true, 0, false));
+    }
+
+    [Fact]
+    public async Task Caller_ThatTheGateRefuses_SendsNothing()
+    {
+        _gateOfClosed.Refuses = true;
+        await StartAsync();
+        await UntilAsync(() =>
+        {
+            Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
+            return _gateOfClosed.Refusals > 10;
+        });
+        (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted).Should().Be((null, true, false));
+    }
+
+    [Fact]
+    public async Task Peer_ThatTheGateRefusesLater_GetsNoNewStream()
+    {
+        await StartAsync(connectTimeout: TimeSpan.FromSeconds(1));
+        await UntilConnectedAsync();
+        _gateOfOpen.Refuses = true;
+        // Only this stream has no connection yet. It drops its frames when the attempt has failed.
+        var dropped = Open.Network.Counters.Single().FramesDropped;
+        Open.Network.TrySend(Closed.Id, PeerChannel.Snapshot, new byte[1]).Should().BeTrue();
+        await UntilAsync(() => Open.Network.Counters.Single().FramesDropped > dropped);
+        Closed.Inbox.IsEmpty(PeerChannel.Snapshot).Should().BeTrue();
+    }
+
+    [Fact]
+    public async Task OlderRelease_IsNeverAsked()
+    {
+        await using var open = await Member.StartAsync(1);
+        open.Network.SetPeer(new MemberId(2), [$"http://127.0.0.1:{_closedPort}"]);
+        open.Start();
+        using var older = new TcpClient();
+        await older.ConnectAsync(IPAddress.Loopback, new Uri(open.Urls[0]).Port);
+        await older.GetStream().WriteAsync(Encoding.ASCII.GetBytes(
+            $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m1\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
+            + "kv-version: 2\r\nkv-cluster: c1\r\nkv-from: 2\r\nkv-to: 1\r\nkv-features: 31\r\nkv-channel: control\r\n\r\n"));
+        for (var head = ""; !head.EndsWith("\r\n\r\n", StringComparison.Ordinal);)
+            head += (char)older.GetStream().ReadByte();
+
+        var failures = open.Network.Counters.Single().SendFailures;
+        await UntilAsync(() => open.Network.Counters.Single().SendFailures > failures + 10);
+        older.Available.Should().Be(0);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (var member in _members)
+            await member.DisposeAsync();
+    }
+
+    private Task StartAsync() => StartAsync(Patience);
+
+    private async Task StartAsync(TimeSpan connectTimeout)
+    {
+        var events = new PeerEvents
+        {
+            OnOneWay = (_, reason) => _oneWay.TrySetResult(reason),
+            OnTwoWay = _ => _twoWay.TrySetResult(),
+            OnDisconnected = (_, _, _) => Interlocked.Increment(ref _disconnections),
+        };
+        var interval = TimeSpan.FromMilliseconds(100);
+        _members.Add(await Member.StartAsync(1, events, options => options with { Gate = _gateOfOpen, ProbeInterval = interval, ConnectTimeout = connectTimeout }));
+        _members.Add(await Member.StartAsync(2, new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) }, options => options with { Gate = _gateOfClosed, ConnectTimeout = Patience }));
+        Open.Network.SetPeer(Closed.Id, [$"http://127.0.0.1:{_closedPort}"]);
+        Closed.Meet(Open);
+        Closed.Start();
+        Open.Start();
+    }
+
+    private Task UntilConnectedAsync() => UntilAsync(() => _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null);
+
+    private async Task<GrpcStatus> FailureOfAsync(string method, int length, TimeSpan timeout, CancellationToken cancellationToken = default) =>
+        (await Awaiting(() => Open.Network.CallAsync(Closed.Id, method, new byte[length], timeout, cancellationToken)).Should().ThrowExactlyAsync<GrpcException>()).Which.Status;
+
+    private static async Task UntilAsync(Func<bool> isReached)
+    {
+        using var late = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
+        while (!isReached())
+            await poll.WaitForNextTickAsync(late.Token);
+    }
+
+    private sealed class Gate(string name) : IPeerGate
+    {
+        public static readonly GrpcStatus Refusal = new(StatusCode.FailedPrecondition, "history mismatch");
+
+        private int _refusals;
+
+        public string Name { get; set; } = name;
+
+        public bool Refuses { get; set; }
+
+        public int Refusals => Volatile.Read(ref _refusals);
+
+        public string? LastAdmitted { get; private set; }
+
+        public string BriefIntroduction => "brief";
+
+        public string Introduce() => Name;
+
+        public GrpcStatus Check(MemberId from, string? introduction) => Refuses ? Refusal : GrpcStatus.OK;
+
+        public ValueTask<GrpcStatus> AdmitAsync(MemberId from, string? introduction, CancellationToken cancellationToken)
+        {
+            if (Refuses)
+                Interlocked.Increment(ref _refusals);
+            else
+                LastAdmitted = introduction;
+            return ValueTask.FromResult(Check(from, introduction));
+        }
+    }
+}

@@ -1,0 +1,25 @@
+using KvStore.Grpc.Server;
+using KvStore.Primitives;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+public sealed class PeerRefusalLogTests
+{
+    [Fact]
+    public void Refusal_Repeated_IsLoggedOnceInAWhile_AndHidesNoOther()
+    {
+        var (lines, time) = (new LoggedLines(), new MovedTime());
+        using var logger = lines.CreateLogger();
+        var log = new PeerRefusalLog(logger, time);
+        for (var i = 0; i < 100; i++)
+            log.OnRefused(null, new MemberId(1), "member ID mismatch: sent to 3, this is 2");
+        lines.Take().Should().HaveCount(2);
+
+        log.OnRefused(null, new MemberId(1), "history mismatch");
+        lines.Take().Should().ContainSingle().Which.Should().Contain("history mismatch");
+        time.Advance(LogThrottle.TellAfter);
+        log.OnRefused(null, new MemberId(1), "member ID mismatch: sent to 3, this is 2");
+        lines.Take()[0].Should().Contain("\"rejected\":101");
+    }
+}

@@ -1,0 +1,121 @@
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Real members, of which one is not at its peer URL, or has that of a removed member.</summary>
+[Trait("Tier", "e2e")]
+public sealed class PeerAddressClusterTests
+{
+    private const string Named = "cannot connect to the peer URL of a member";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    [Fact]
+    public async Task ClosedPort_MemberJoinsBySnapshot_Leads_Votes_AndIsNamed()
+    {
+        string[] flags = ["--snapshot-count=100", "--snapshot-catchup-entries=50"];
+        using var cluster = await TlsCluster.StartAsync(2, flags);
+        var (first, second) = (cluster.Members[0], cluster.Members[1]);
+        using var channel = cluster.Connect(first);
+        using var load = new PutLoad(channel, writers: 20, putsPerSecond: 300);
+        load.Start();
+        await load.UntilAcknowledgedAsync(700, Patience);
+        await load.StopAsync();
+
+        var closed = await cluster.MakeJoinerAsync([.. flags, $"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}"]);
+        await CtlAsync(cluster, first, "member", "add", closed.Name, $"--peer-urls=https://127.0.0.1:{closed.PeerPort}");
+        closed.Start();
+        await closed.UntilReadyAsync();
+        await closed.UntilLoggedAsync("installed a snapshot");
+        await cluster.AssertHoldsAsync(load.Acknowledged);
+
+        await first.UntilLoggedAsync(Named);
+        await second.UntilLoggedAsync(Named);
+        first.Process.Errors.Split('\n').First(static line => line.Contains(Named, StringComparison.Ordinal)).Should().Contain($"=https://127.0.0.1:{closed.PeerPort}");
+        await closed.UntilLoggedAsync("another member cannot connect to this member's peer URL");
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only: null), "doctor"])).Output
+            .Should().Contain($"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}");
+
+        // Only the leader renews leases, so this is a call to the closed member.
+        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == closed.Name).ID;
+        await CtlAsync(cluster, only: null, "move-leader", $"{id:x}");
+        (await cluster.LeaderAsync()).Should().BeSameAs(closed);
+        var lease = (await CtlAsync(cluster, first, "lease", "grant", "600")).Split(' ')[1];
+        (await CtlAsync(cluster, first, "lease", "keep-alive", "--once", lease)).Should().Contain("TTL(600)");
+
+        await second.KillAsync();
+        await CtlAsync(cluster, first, "put", "with", "two");
+    }
+
+    [Fact]
+    public async Task ClosedPort_OfAMemberWithAnotherDirectory_IsRefused()
+    {
+        using var cluster = await TlsCluster.StartAsync(3);
+        var emptied = cluster.Members[2];
+        await emptied.TerminateAsync();
+        File.Delete(Path.Combine(cluster.Folder(emptied.Name), "member/identity"));
+        using var closed = emptied.With($"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}");
+        closed.Start();
+        await closed.UntilLoggedAsync("another data directory");
+        await closed.UntilLoggedAsync("no quorum");
+        closed.Process.Errors.Should().NotContainAny("ready to serve", "peer became active");
+    }
+
+    [Fact]
+    public async Task ClosedPort_InEtcd_IsNamedByTakeoverCheck()
+    {
+        using var folder = new TestFolder();
+        var members = ServerProcess.Cluster(Checkout.Etcd, folder.Path, 3, "http", static _ => []);
+        using ServerProcess first = members[0], second = members[1], third = members[2];
+        Task<ProcessResult> CheckAsync() => ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", first.Endpoint, "--dial-timeout=30s", "--command-timeout=30s", "takeover", "check"]);
+        Array.ForEach(members, static member => member.Start());
+        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
+        (await CheckAsync()).Output.Should().Contain("can be taken over").And.NotContain("peer URL");
+
+        await third.TerminateAsync();
+        using var closed = third.With($"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        closed.Start();
+        await closed.UntilReadyAsync();
+        var result = await CheckAsync();
+        result.ExitCode.Should().Be(0, result.ToString());
+        result.Output.Should().Contain($"warning: m3: m1, m2 cannot connect to its peer URL http://127.0.0.1:{third.PeerPort}");
+    }
+
+    [Fact]
+    public async Task Member_AtARemovedMembersAddress_IsNeverDialledUnderTheOldId()
+    {
+        using var cluster = await TlsCluster.StartAsync(3);
+        var (first, old) = (cluster.Members[0], cluster.Members[2]);
+        using var channel = cluster.Connect(first);
+        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID;
+        await old.TerminateAsync();
+        await CtlAsync(cluster, first, "member", "remove", $"{id:x}");
+        await CtlAsync(cluster, first, "member", "add", old.Name, $"--peer-urls=https://127.0.0.1:{old.PeerPort}");
+        await CtlAsync(cluster, cluster.Members[1], "get", "applied");
+
+        using var successor = old.With("--data-dir", cluster.Folder("successor"), "--initial-cluster-state=existing");
+        successor.Start();
+        await successor.UntilReadyAsync();
+        // The others try every address once a second, and have now found this one.
+        var added = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID;
+        foreach (var other in cluster.Members.Take(2))
+            await other.UntilLoggedAsync($"\"peer became active\",\"peer-id\":\"{added:x}\"");
+        await successor.TerminateAsync();
+        successor.Process.Errors.Should().NotContain("ID mismatch");
+    }
+
+    private static IEnumerable<string> Flags(TlsCluster cluster, ServerProcess? only) =>
+        cluster.CtlFlags(only).Select(static flag => flag.Replace("-timeout=10s", "-timeout=40s", StringComparison.Ordinal));
+
+    /// <summary>A cluster refuses changes of members for some seconds after one has connected.</summary>
+    private static async Task<string> CtlAsync(TlsCluster cluster, ServerProcess? only, params string[] words)
+    {
+        using var late = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
+        ProcessResult result;
+        while ((result = await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only), .. words])).Errors.Contains("unhealthy cluster", StringComparison.Ordinal))
+            await poll.WaitForNextTickAsync(late.Token);
+        result.ExitCode.Should().Be(0, result.ToString());
+        return result.Output;
+    }
+}
