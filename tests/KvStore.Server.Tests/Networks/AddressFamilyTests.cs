@@ -42,6 +42,17 @@ public sealed class AddressFamilyTests : IDisposable
             await _room.ShellAsync(Admin, "kvctl --endpoints [fe80::1%Net0]:23790 put k v; etcdctl --command-timeout=30s --endpoints 'http://[fe80::1%25Net0]:23790' get k");
     }
 
+    /// <summary>Go's clients send the zone, and send it again after some dozens of calls. Here another zone forces that on the same connection.</summary>
+    [Fact]
+    public async Task Zone_InTheAuthority_IsAcceptedOverTls_InEveryRequest()
+    {
+        await OpenAsync();
+        await StartMemberAsync("[::]", ["--auto-tls", "--listen-client-urls=https://[::]:2379", "--advertise-client-urls=https://[fe80::1%25Net0]:2379"]);
+        static string Request(string zone) =>
+            $"-sSkg --noproxy '*' -o /dev/null -w '%{{http_version}} %{{http_code}} %{{num_connects}},' -H 'Host: [fe80::1%25{zone}]:2379' https://[fe80::1%25Net0]:2379/version";
+        (await _room.ShellAsync(Admin, $"curl {Request("a")} --next {Request("a")} --next {Request("b")}")).Should().Be("2 200 1,2 200 0,2 200 0,\n");
+    }
+
     /// <summary>Both ways gave IPv6 to releases in which 0.0.0.0 was only IPv4.</summary>
     [Fact]
     public async Task AnyAddress_BesideAnotherListenerOfIpv6_StaysOnIpv4()

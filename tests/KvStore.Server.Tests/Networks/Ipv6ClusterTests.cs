@@ -53,6 +53,9 @@ public sealed class Ipv6ClusterTests : IDisposable
             "--initial-cluster=" + string.Join(',', Three.Select(static other => $"m{other}=http://[fd00::{other}]:2380")),
         ];
         await _room.OpenAsync();
+        // Without this address, Go concludes that one socket cannot take both families.
+        foreach (var n in Three)
+            await _room.ShellAsync(n, "ip address add 127.0.0.1/8 dev lo");
         var members = Three.ToDictionary(static n => n, n => _room.Start(n, Checkout.Etcd, Flags(n)));
         await Task.WhenAll(members.Values.Select(static member => member.UntilReadyAsync()));
         var check = await _room.ShellAsync(Admin, Endpoints + "kvctl put before 1; kvctl takeover check");

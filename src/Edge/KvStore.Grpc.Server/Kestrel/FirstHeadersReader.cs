@@ -4,9 +4,9 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Corrects the authority in the first request of an HTTP/2 connection without TLS (<see cref="AuthorityRepair"/>). It reads the frames up
-/// to the first HEADERS frame and then passes everything on unchanged, because later requests refer to the corrected header. One reader at
-/// a time, as for any pipe.
+/// Corrects the authority in the first request of an HTTP/2 connection (<see cref="AuthorityRepair"/>). It reads the frames up to the first
+/// HEADERS frame. If that needs no correction, it passes everything else on unread. Otherwise it goes on, because the client sends the
+/// authority again when it has left its table. One reader at a time, as for any pipe.
 /// </summary>
 internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
 {
@@ -25,6 +25,7 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
     /// <summary>How many of the unread bytes were already checked, always up to the end of a frame.</summary>
     private long _seen = -1;
     private bool _isDone;
+    private bool _hasMended;
     private ReadOnlySequence<byte> _given;
     private SequencePosition _end;
     private ReadOnlySequence<byte> _mended;
@@ -111,12 +112,13 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
                 return HandOn(buffer);
             buffer.Slice(_seen, FrameHeadBytes).CopyTo(head);
             var length = (head[0] << 16) | (head[1] << 8) | head[2];
-            if (length > FrameBytesMax || (head[3] == HeadersType && (head[4] & EndHeadersFlag) == 0))
-                break;
-            if (buffer.Length < _seen + FrameHeadBytes + length)
+            var isReadable = length <= FrameBytesMax && (head[3] != HeadersType || (head[4] & EndHeadersFlag) != 0);
+            if (isReadable && buffer.Length < _seen + FrameHeadBytes + length)
                 return HandOn(buffer);
-            if (head[3] == HeadersType)
-                return Finish(buffer, head, length) ?? read;
+            if (isReadable && head[3] == HeadersType && Mend(buffer, head, length) is { } mended)
+                return mended;
+            if (!_hasMended && (!isReadable || head[3] == HeadersType))
+                break;
             _seen += FrameHeadBytes + length;
         }
 
@@ -135,9 +137,8 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
     }
 
     // The corrected bytes are in our own buffer. Later bytes come directly from the connection.
-    private ReadResult? Finish(in ReadOnlySequence<byte> buffer, ReadOnlySpan<byte> head, int length)
+    private ReadResult? Mend(in ReadOnlySequence<byte> buffer, ReadOnlySpan<byte> head, int length)
     {
-        _isDone = true;
         var payload = buffer.Slice(_seen + FrameHeadBytes, length).ToArray();
         var start = (head[4] & PriorityFlag) == 0 ? 0 : PriorityBytes;
         if ((head[4] & PaddedFlag) != 0 || start > length || AuthorityRepair.Mend(payload.AsSpan(start)) is not { } block)
@@ -150,7 +151,7 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
             .. payload.AsSpan(0, start), .. block,
         ];
         input.AdvanceTo(buffer.GetPosition(_seen + FrameHeadBytes + length));
-        _mended = new ReadOnlySequence<byte>(whole);
+        (_mended, _seen, _hasMended) = (new ReadOnlySequence<byte>(whole), 0, true);
         return Mended();
     }
 }

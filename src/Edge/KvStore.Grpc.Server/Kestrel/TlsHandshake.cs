@@ -55,7 +55,7 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             var inside = new Duplex(input, output);
             connection.Transport = inside;
             if (ssl.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2)
-                ClientGuard.Use(connection, inside, options);
+                ClientGuard.Use(connection, HasZone(connection) ? new Duplex(new FirstHeadersReader(input), output) : inside, options);
             await next(connection).ConfigureAwait(false);
         }
         finally
@@ -65,6 +65,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             connection.Transport = clear;
         }
     }
+
+    /// <summary>With TLS, only the clients of such an address send an authority that needs a correction.</summary>
+    private static bool HasZone(ConnectionContext connection) => connection.LocalEndPoint is System.Net.IPEndPoint { Address.IsIPv6LinkLocal: true };
 
     /// <summary>Null if the other side is accepted, else the reason.</summary>
     private async ValueTask<string?> AuthenticateAsync(SslStream ssl, Attempt attempt, ConnectionContext connection)

@@ -4,7 +4,7 @@ namespace KvStore.Grpc;
 
 /// <summary>
 /// Corrects an invalid header that correct clients send: etcd's 3.4 clients put the whole endpoint into the authority of some calls
-/// (`http://10.0.0.1:2379`). Go's server accepts it, but Kestrel would end the connection.
+/// (`http://10.0.0.1:2379`), and Go's clients the zone of an IPv6 address. Go's server accepts both, but Kestrel would refuse them.
 /// </summary>
 public static class AuthorityRepair
 {
@@ -14,7 +14,7 @@ public static class AuthorityRepair
     private const int AuthorityIndex = 1;
 
     /// <summary>
-    /// Removes the scheme from the authority in a header block. Null if there is nothing to correct. If the client adds the header to its
+    /// Removes the scheme and the zone from the authority in a header block. Null if there is nothing to correct. If the client adds the header to its
     /// dynamic table, the corrected value is added, so later references to it are correct, too.
     /// </summary>
     public static byte[]? Mend(ReadOnlySpan<byte> block)
@@ -26,9 +26,8 @@ public static class AuthorityRepair
                 return null;
             if (field.NameIndex == AuthorityIndex && Authority(block[field.Value], field.IsCoded) is { } text)
             {
-                return text.StartsWith(Scheme, StringComparison.Ordinal) && text.Length > Scheme.Length
-                    ? Replace(block, at, field, text[Scheme.Length..])
-                    : null;
+                var valid = WithoutZone(text.StartsWith(Scheme, StringComparison.Ordinal) && text.Length > Scheme.Length ? text[Scheme.Length..] : text);
+                return valid == text ? null : Replace(block, at, field, valid);
             }
 
             at = field.End;
@@ -36,6 +35,11 @@ public static class AuthorityRepair
 
         return null;
     }
+
+    private static string WithoutZone(string authority) =>
+        authority.StartsWith('[') && authority.IndexOf('%', StringComparison.Ordinal) is > 0 and var zone && authority.IndexOf(']', zone) is > 0 and var end
+            ? authority.Remove(zone, end - zone)
+            : authority;
 
     private static string? Authority(ReadOnlySpan<byte> value, bool isCoded) => isCoded ? AuthorityHuffman.Decode(value) : Encoding.Latin1.GetString(value);
 
