@@ -84,7 +84,7 @@ public sealed class CallBackTests : IAsyncDisposable
         Closed.Network.Handle("hang", async (_, _, ended) =>
         {
             begun.TrySetResult();
-            await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await new TaskCompletionSource().Task.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancelled.TrySetResult();
             return default;
         });
