@@ -118,6 +118,7 @@ public sealed class DisasterTests(Releases releases)
         await room.UntilHealthyAsync();
         (await room.ShellAsync("kvctl --endpoints https://10.0.0.4:2379 get meanwhile")).Should().Be("meanwhile\nwritten\n");
         await room.ShellAsync($"[ $({Revision}) -gt {seen} ] && [ -z \"$(kvctl get later)\" ]");
-        (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1)).Should().MatchRegex("^(before-\\S+\n){2}member\n$");
+        // The recovery and each of the two restores have kept the old data.
+        (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1)).Should().MatchRegex("^(before-\\S+\n){3}member\n$");
     }
 }
