@@ -51,7 +51,9 @@ public sealed class OddMessages(Prng prng)
         {
             if (prng.Chance(1, 5))
                 continue;
-            if (field.IsRepeated)
+            if (field.IsMap)
+                Fill((IDictionary)field.Accessor.GetValue(message), field.MessageType, depth);
+            else if (field.IsRepeated)
                 Fill((IList)field.Accessor.GetValue(message), field, depth);
             else if (Value(field, depth) is { } value)
                 field.Accessor.SetValue(message, value);
@@ -69,6 +71,15 @@ public sealed class OddMessages(Prng prng)
         }
     }
 
+    private void Fill(IDictionary map, MessageDescriptor entry, int depth)
+    {
+        for (var i = prng.Below(4); i > 0; i--)
+        {
+            if (Value(entry.Fields[2], depth) is { } value)
+                map[Value(entry.Fields[1], depth)!] = value;
+        }
+    }
+
     private object? Value(FieldDescriptor field, int depth) => field.FieldType switch
     {
         FieldType.Message => depth < DepthMax ? Make(field.MessageType, depth + 1) : null,
@@ -76,7 +87,7 @@ public sealed class OddMessages(Prng prng)
         FieldType.Bytes => ByteString.CopyFromUtf8(Text()),
         FieldType.String => Text(),
         FieldType.Bool => prng.Chance(1, 3),
-        FieldType.UInt32 => (uint)Number(),
+        FieldType.UInt32 or FieldType.Fixed32 => (uint)Number(),
         FieldType.Int32 => (int)Number(),
         FieldType.UInt64 => (ulong)Number(),
         FieldType.Int64 => Number(),
