@@ -94,15 +94,24 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Hashes("alice").Should().Equal("new", "new", "new");
     }
 
-    [Fact]
-    public async Task Alarm_ThatAnEarlierReleaseRaisedForPasswords_IsCleared()
+    /// <summary>With one salt, the alarm has outlasted the alignment.</summary>
+    [Theory]
+    [InlineData(3)]
+    [InlineData(1)]
+    public async Task Alarm_ThatAnEarlierReleaseRaisedForPasswords_IsCleared(int salts)
     {
-        Each(static (member, i) =>
+        Each((member, i) =>
         {
-            AddUsers(member, ("alice", $"salt{i}"));
+            AddUsers(member, ("alice", $"salt{i % salts}"));
             member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt });
         });
         await CheckAsync();
+        if (salts == 1)
+        {
+            Leader.Member.Applied.Alarms.Should().ContainSingle("the periodic check leaves it to the operator");
+            await Leader.Services.Comparison.CompareStateAsync(mark: 0, countsCopies: false, CancellationToken.None);
+        }
+
         _hosts.SelectMany(static host => host.Member.Applied.Alarms).Should().BeEmpty();
     }
 
@@ -110,15 +119,22 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [Fact]
     public async Task RevisionsOfAuthentication_ThatAloneDiffer_BecomeTheHighest()
     {
-        Each(static (member, i) =>
-        {
-            AddUsers(member, ("alice", "same"));
-            for (var again = 0; again < i; again++)
-                member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("same") });
-        });
+        Each(RepeatChange);
         await CheckAsync();
         _found.Should().BeEmpty();
         _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(4, 4, 4);
+    }
+
+    [Fact]
+    public async Task RevisionsOfAuthentication_ThatCannotBeAligned_AreADifference()
+    {
+        Each(RepeatChange);
+        _away = Ids[2];
+        Leader.Member.Followers = [_hosts[1].Member];
+
+        var verdict = await Leader.Services.Comparison.CompareStateAsync(mark: 0, countsCopies: false, CancellationToken.None);
+
+        verdict!.Groups.Should().HaveCount(2);
     }
 
     [Fact]
@@ -216,6 +232,13 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         foreach (var (name, hash) in users)
             member.Apply(CommandKind.UserAdd, new AuthUserAddRequest { Name = name, HashedPassword = Base64(hash) });
+    }
+
+    private static void RepeatChange(InstantNode member, int times)
+    {
+        AddUsers(member, ("alice", "same"));
+        for (var again = 0; again < times; again++)
+            member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("same") });
     }
 
     private static void Grant(InstantNode member, string end) => member.Apply(

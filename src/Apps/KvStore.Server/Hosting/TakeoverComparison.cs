@@ -64,7 +64,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             {
                 // The passwords are aligned only when all members take part.
                 var waitsForAll = verdict is { Groups.Count: 1, IsComplete: false } && (IsStopped || (verdict.NeedsAlignment && attempt < AttemptsMax));
-                if (!waitsForAll)
+                if (!waitsForAll && !verdict.NeedsOneRevision)
                 {
                     logger.Info("compared the state after the takeover; a majority has the same", ("revision", verdict.Revision.Value), ("members", verdict.Majority.Length));
                     return (true, null);

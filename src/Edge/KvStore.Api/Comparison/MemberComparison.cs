@@ -67,7 +67,13 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         if (!states.ContainsKey(node.Status.Self))
             return null;
         var verdict = new Verdict(node.Status, states);
-        return verdict is { NeedsAlignment: true, IsComplete: true } && !await AlignAsync(verdict, stopping).ConfigureAwait(false) ? null : verdict;
+        if (verdict is not { IsComplete: true, Groups.Count: 1 })
+            return verdict;
+        if (verdict.NeedsAlignment && !await AlignAsync(verdict, stopping).ConfigureAwait(false))
+            return null;
+        // After a takeover, earlier releases took what may differ for a difference without a majority. Other alarms are for the operator to clear.
+        var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
+        return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
         async Task<TimeSpan> AfterOwnAsync() => await own.ConfigureAwait(false) is null ? TimeSpan.Zero : PatienceSince(started);
 
@@ -126,8 +132,7 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         }
 
         OnAligned?.Invoke(users);
-        // Earlier releases took this for a difference without a majority.
-        return !node.Applied.IsNamedCorrupt(MemberId.None) || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false);
+        return true;
     }
 
     /// <summary>Adds the answers of the members that are missing. Their time begins when <paramref name="patience"/> is known.</summary>

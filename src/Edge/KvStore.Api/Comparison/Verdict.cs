@@ -17,14 +17,15 @@ public sealed class Verdict
     {
         (_status, States) = (status, states);
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
-        // A member with other passwords and another revision has missed a change of the users.
+        IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
+        // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other passwords too, a change was missed.
         if (hasTables)
-            _tables.AddRange(Differs(ComparedTables.Passwords) ? [.. ComparedTables.Strict, ComparedTables.AuthRevision] : ComparedTables.Strict);
+            _tables.AddRange(!IsComplete || Differs(ComparedTables.Passwords) ? [.. ComparedTables.Strict, ComparedTables.AuthRevision] : ComparedTables.Strict);
         Groups = [.. states.Keys.GroupBy(member => string.Join(' ', PartsOf(member))).Select(static group => group.ToArray())];
         Majority = Groups.FirstOrDefault(group => IsMajority(group, countsCopies: Groups.Count == 1));
         HasAllVoters = status.Members.All(member => member.IsLearner || states.ContainsKey(member.Id));
-        IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
-        NeedsAlignment = hasTables && Groups.Count == 1 && (Differs(ComparedTables.Passwords) || Differs(ComparedTables.AuthRevision));
+        NeedsOneRevision = hasTables && Groups.Count == 1 && Differs(ComparedTables.AuthRevision);
+        NeedsAlignment = NeedsOneRevision || (hasTables && Groups.Count == 1 && Differs(ComparedTables.Passwords));
 
         bool Differs(string table) => states.Values.DistinctBy(state => state.TableHashes.GetValueOrDefault(table)).Count() > 1;
     }
@@ -46,6 +47,9 @@ public sealed class Verdict
 
     /// <summary>True if only the hashes of passwords differ, or only the revisions of authentication.</summary>
     public bool NeedsAlignment { get; }
+
+    /// <summary>True if only the revisions of authentication differ. A change of the users can overtake their alignment, so compare again.</summary>
+    public bool NeedsOneRevision { get; }
 
     public Revision Revision => new(States[_status.Self].Revision);
 

@@ -38,7 +38,7 @@ internal static partial class HealthChecks
         let name = alarm.Member == 0 ? null : cluster.NameOf(alarm.Member)
         select alarm.Kind == "CORRUPT"
             ? new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
-                "Find the member that differs with `kvctl endpoint hashkv --cluster`, and remove it (`kvctl cluster remove NAME`). Then run `kvctl alarm disarm`.")
+                "Remove the member that the alarm names (`kvctl cluster remove NAME`); if it names none, compare `kvctl endpoint hashkv --cluster`. Then run `kvctl alarm disarm`.")
             : new Symptom(Ailment.AlarmRaised, Severity.Critical, name, $"the alarm {alarm.Kind} is raised, so the cluster refuses writes.",
                 $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`.");
 
