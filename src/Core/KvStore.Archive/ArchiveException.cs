@@ -6,6 +6,9 @@ public sealed class ArchiveException(string message) : Exception(message)
     /// <summary>True if an object is missing, changed or foreign. False for a wrong key or a newer format.</summary>
     public bool IsDamage { get; private init; }
 
+    /// <summary>True if the moment that was asked for is older than the history.</summary>
+    public bool IsTooEarly { get; internal init; }
+
     internal static ArchiveException Damaged(string name, string how) => new($"{name} is damaged: {how}") { IsDamage = true };
 
     internal static ArchiveException Missing(string name) => new($"{name} is missing") { IsDamage = true };

@@ -63,6 +63,8 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
 
         (result.ExitCode, result.Output).Should().Be((0, "change \"ex/in\"\n"));
         result.Errors.Split('\n').Should().ContainSingle(line => line.Contains("--exclude matches no key", StringComparison.Ordinal)).Which.Should().Contain("\"exclude\":\"in\"");
+        (await member.CtlAsync("archive", "revert", "file:///nowhere", "--prefix", "ex/", "--to-revision", revision, "--exclude", "")).Errors
+            .Should().Be("Error: --exclude \"\" leaves out all keys of a --prefix\n");
     }
 
     [Theory]
@@ -86,7 +88,7 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
     {
         var revert = await DeleteManyAsync("full/");
         await RunAsync("limit set full/ --keys 20");
-        (await member.CtlAsync(revert)).Errors.Should().Match("Error: *reverted 16 of 70 keys (--to-index *until that cause is removed\n").And.NotContain("again");
+        (await member.CtlAsync(revert)).Errors.Should().Match("Error: *reverted 16 of 70 keys (--to-index *remove that cause first, or leave the refused keys out with --exclude\n").And.NotContain("again");
 
         await using var other = new ArchivingMember();
         await other.InitializeAsync();

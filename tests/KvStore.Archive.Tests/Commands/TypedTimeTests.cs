@@ -64,6 +64,7 @@ public sealed class TypedTimeTests
     [InlineData("2026/03/01 10:01:30", "it is ambiguous without a zone*")]
     [InlineData("Mar 01 10:01:30", "it is ambiguous without a zone*")]
     [InlineData("2025-07-01 10:01 CET", "the zone CET is ambiguous, because Europe/Berlin did not have it*")]
+    [InlineData("Tue 2025-07-01 10:01 CET", "the zone CET is ambiguous, because Europe/Berlin did not have it*")]
     [InlineData("Mon 2026-03-01 10:01:30 UTC", "2026-03-01 is a Sunday*")]
     [InlineData("2026-03-01 10:01 +0100 UTC", "it has the two zones*")]
     [InlineData("2026-03-01 10:01 UTC +0100", "it has the two zones*")]

@@ -53,7 +53,7 @@ public sealed class ArchiveReplay
             throw new ArchiveException($"a base is missing: {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)} has none, so nothing can be restored");
         var ranges = $"the archive has the moments {string.Join(", and ", spans)}";
         var span = spans.FindLast(candidate => moment.CompareTo(candidate.Start) >= 0)
-            ?? throw new ArchiveException($"{moment} is before the archive begins; {ranges}");
+            ?? throw new ArchiveException($"{moment} is before the archive begins; {ranges}") { IsTooEarly = true };
         if (moment.CompareTo(span.End) > 0 && !span.IsLast)
         {
             // If the span ends at a damaged object, this names it.

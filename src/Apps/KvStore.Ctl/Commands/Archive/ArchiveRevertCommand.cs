@@ -26,6 +26,9 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             throw new CtlException(ExitCode.BadArguments, "archive revert command needs --prefix; --prefix \"\" means all keys");
         if (!flags.IsGiven("--to-time") && !flags.IsGiven("--to-revision") && !flags.IsGiven("--to-index"))
             throw new CtlException(ExitCode.BadArguments, "archive revert command needs --to-time, --to-revision or --to-index");
+        var excluded = ArchivedKeys.Prefixes(flags, "--exclude");
+        if (excluded.Find(left => prefixes.Exists(prefix => prefix.Span.StartsWith(left.Span))) is { } whole)
+            throw new CtlException(ExitCode.BadArguments, $"--exclude {GoText.Quote(GoText.OfBytes(whole))} leaves out all keys of a --prefix");
         if (command._display is not null && !flags.GetValue<bool>("--dry-run"))
             throw new CtlException(ExitCode.BadArguments, "--decode needs --dry-run");
         var (then, at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
@@ -36,13 +39,14 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var plan = new RevertPlan(call.Client, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"), call.Stopping)
         {
             KeepsCurrentValues = command._display is not null,
-            Excluded = ArchivedKeys.Prefixes(flags, "--exclude"),
+            Excluded = excluded,
         };
         var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () => "comparing with the cluster").ConfigureAwait(false);
         // What differs may have been written before the time, and exist nowhere but in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
             throw new CtlException(ExitCode.Error, $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
+                + (flags.IsGiven("--history") ? "if that history has ended with a restore, leave out --history; otherwise " : "")
                 + $"wait until it has caught up, or use --to-index {at.Index} to undo all that came after its end");
         }
 
@@ -81,7 +85,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             var mayPass = failed.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
                 || failed.Status.Message == EtcdErrors.TooManyRequests.Text;
             throw new CtlException(ExitCode.Error, $"{ErrorText.Of(failed)}, in the transaction from {Quote(writer.Current!)} on; {HowFar(steps.Count)}"
-                + (mayPass ? $"; {goOn}" : $" (--to-index {at.Index}); the cluster refuses the others until that cause is removed"));
+                + (mayPass ? $"; {goOn}" : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"));
         }
     }
 

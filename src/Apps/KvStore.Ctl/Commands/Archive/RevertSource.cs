@@ -39,7 +39,7 @@ internal static class RevertSource
         {
             return ArchiveReplay.To(reader, moment);
         }
-        catch (ArchiveException missing) when (namesOthers && archive.Histories.Count > 1)
+        catch (ArchiveException missing) when (namesOthers && archive.Histories.Count > 1 && missing.IsTooEarly)
         {
             var others = string.Join(", ", archive.Histories.Where(known => known != reader.History).Select(ArchiveNames.Folder));
             throw new ArchiveException($"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}");

@@ -66,8 +66,8 @@ internal static partial class TypedTime
             throw new FormatException($"it has the two zones {name} and {label}; give one");
         var day = DayOf(clock, time, zone, now, earliest);
         var moment = InUtc(day, time, zone);
-        // A time with its weekday was printed by a program, which knows the season.
-        if (weekday.Length == 0)
+        // A time with weekday, date and seconds was printed by a program, which knows the season.
+        if (weekday.Length == 0 || !clock.Groups["day"].Success || !clock.Groups["second"].Success)
             TypedZone.CheckSeason(name, moment);
         return day.DayOfWeek.ToString().StartsWith(weekday, StringComparison.OrdinalIgnoreCase)
             ? moment
