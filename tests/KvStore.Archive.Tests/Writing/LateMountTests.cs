@@ -46,6 +46,24 @@ public sealed class LateMountTests
     }
 
     [Fact]
+    public void MountComesTooLate_NoSegmentOfTheNewArchiveGetsIntoTheRealOne()
+    {
+        _archive.Options = ArchivedCluster.Usual;
+        RestartUnmounted();
+        _archive.Run(125);
+        _archive.Write(2);
+        _archive.UntilArchived();
+
+        Mount();
+        _archive.Write(4);
+
+        static bool IsSegment(string name) => name.Contains("/changes/", StringComparison.Ordinal);
+        var end = _real.Names("").Last(IsSegment);
+        _archive.Store.Names("").Where(IsSegment).Except(_real.Names("")).Should().NotBeEmpty().And.OnlyContain(name => string.CompareOrdinal(name, end) > 0);
+        _archive.UntilArchived().Restore().Should().Be(_archive.State);
+    }
+
+    [Fact]
     public void AnotherUrl_IsWrittenAtOnce()
     {
         _archive.Options = _archive.Options with { UrlHash = 2 };

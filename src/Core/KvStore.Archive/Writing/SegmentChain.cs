@@ -25,6 +25,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant _confirmed;
     private Instant? _missingSince;
 
+    /// <summary>The archive was begun anew in a place that a mount may still cover. So each upload first reads the segment that it follows.</summary>
+    private bool _mayBeCovered;
+
     /// <summary>The same bytes are sent until there is an answer.</summary>
     private ArchiveFrame? _unanswered;
 
@@ -104,6 +107,13 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     public UploadResult Upload()
     {
         var segment = _unanswered!;
+        if (_mayBeCovered && End is { } end && !IsStored(end))
+        {
+            (End, LastNumber, _unanswered, _mayBeCovered) = (null, 0, null, false);
+            OnObjectsGone();
+            return UploadResult.Lost;
+        }
+
         // An earlier attempt, or a repetition on the way, may have created it.
         var isOurs = platform.Store.TryCreate(segment.Source, segment.Bytes) || segment.Bytes.Span.SequenceEqual(platform.Store.Read(segment.Source));
         _unanswered = null;
@@ -142,6 +152,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     /// <summary>An empty mount point looks like a new archive. Changes written there would be hidden by the mount.</summary>
     private void AwaitMount()
     {
+        _mayBeCovered |= Now - _missingSince >= _options.MountPatience;
         if (LastNumber > 0)
         {
             _missingSince = null;
@@ -152,6 +163,19 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             OnObjectsGone();
             throw new ArchiveException($"the folder {ArchiveNames.Folder(history)}, which this cluster has written, is missing or empty: is it "
                 + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there");
+        }
+    }
+
+    private bool IsStored(SegmentEnd end)
+    {
+        var number = end.Header.Number;
+        try
+        {
+            return platform.Store.Read(end.Name) is { } content && ArchiveFrame.Split(end.Name, content, FrameKind.Segment, history, number, number)[0].Hash == end.Hash;
+        }
+        catch (ArchiveException damaged) when (damaged.IsDamage)
+        {
+            return false;
         }
     }
 
