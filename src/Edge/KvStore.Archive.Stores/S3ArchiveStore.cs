@@ -22,7 +22,6 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 
     private readonly ArchiveUrl.OfBucket _url;
     private readonly Secrets _secrets = new();
-    private readonly UploadPatience _patience = new();
     private readonly Lazy<AmazonS3Client> _client;
 
     /// <param name="url">The bucket.</param>
@@ -36,6 +35,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 
     /// <summary>The most names in one page of a listing. S3 gives no more than this default.</summary>
     public int PageNames { get; set; } = 1000;
+
+    internal UploadPatience Patience { get; } = new();
 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Call("write", name, async limit =>
     {
@@ -56,7 +57,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         };
         request.Headers.ContentType = "application/octet-stream";
         var (client, started) = (_client.Value, Stopwatch.GetTimestamp());
-        limit.CancelAfter(_patience.For(name, TimeFor(content.Length)));
+        limit.CancelAfter(Patience.For(name, TimeFor(content.Length)));
         try
         {
             await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
@@ -73,7 +74,7 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         }
         finally
         {
-            _patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
+            Patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
         }
     });
 

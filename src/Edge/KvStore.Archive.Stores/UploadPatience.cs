@@ -8,11 +8,11 @@ namespace KvStore.Archive.Stores;
 /// </summary>
 internal sealed class UploadPatience
 {
-    /// <summary>With the writer's pause after a failure, the repetition begins within three seconds.</summary>
-    private static readonly TimeSpan ShortMin = TimeSpan.FromSeconds(2.3);
-
     /// <summary>Null after an upload without an answer.</summary>
     private readonly ConcurrentDictionary<string, TimeSpan?> _lastTook = new(StringComparer.Ordinal);
+
+    /// <summary>With the writer's pause after a failure, the repetition begins within three seconds.</summary>
+    public TimeSpan ShortMin { get; set; } = TimeSpan.FromSeconds(2.3);
 
     public TimeSpan For(string name, TimeSpan most) => _lastTook.GetValueOrDefault(FolderOf(name), TimeSpan.Zero) is { } last
         ? TimeSpan.FromTicks(Math.Min(Math.Max(ShortMin.Ticks, 2 * last.Ticks), most.Ticks))

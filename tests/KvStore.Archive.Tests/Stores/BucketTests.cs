@@ -69,7 +69,7 @@ public sealed class BucketTests : IDisposable
             (ended.IsSet ? never : ended).Wait(TimeSpan.FromSeconds(ended.IsSet ? 3 : 10));
             return new BucketAnswer(200, "");
         });
-        using var store = Minio.Open(bucket.Url);
+        using var store = new S3ArchiveStore(Parse(bucket.Url), new BasicAWSCredentials("key", "secret"));
 
         Invoking(() => store.TryCreate("h/changes/1", new byte[1])).Should().Throw<StorageException>().WithMessage("*no answer in time");
         ended.Set();

@@ -31,8 +31,9 @@ public sealed class Minio : IAsyncLifetime
         return $"s3://{bucket}/{prefix}?endpoint=http://{_address}&region=us-east-1";
     }
 
+    /// <summary>Unlike a member, a test does not repeat an upload. So its first attempt gets all the time.</summary>
     internal static S3ArchiveStore Open(string url, string password = Password) =>
-        new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password));
+        new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password)) { Patience = { ShortMin = TimeSpan.MaxValue } };
 
     internal AmazonS3Client Administrator() =>
         new(new BasicAWSCredentials(User, Password), S3ArchiveStore.Configure((ArchiveUrl.OfBucket)ArchiveUrl.Parse(Url(""))));

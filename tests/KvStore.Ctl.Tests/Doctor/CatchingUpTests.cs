@@ -27,8 +27,9 @@ public sealed class CatchingUpTests : IDisposable
     {
         var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2"]);
         await using var link = new FaultyLink(plain[1].PeerPort);
-        var (endpoint, initial, url) = (plain[0].Endpoint, $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort}", $"http://{link.Endpoint}");
-        using var leader = plain[0].With(initial);
+        await using var back = new FaultyLink(plain[0].PeerPort);
+        var (endpoint, initial, url) = (plain[0].Endpoint, $"--initial-cluster=m1=http://{back.Endpoint}", $"http://{link.Endpoint}");
+        using var leader = plain[0].With(initial, $"--initial-advertise-peer-urls=http://{back.Endpoint}");
         using var joiner = plain[1].With($"{initial},m2={url}", $"--initial-advertise-peer-urls={url}", "--initial-cluster-state=existing");
         leader.Start();
         await leader.UntilReadyAsync();
@@ -60,6 +61,8 @@ public sealed class CatchingUpTests : IDisposable
         console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
         console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
 
+        // Otherwise the new member would call back.
+        back.Set(LinkFault.Resets);
         link.Set(LinkFault.Resets);
         var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);
         broken.TextOf("MemberCannotCatchUp").Should().MatchRegex($"^{id}: cannot catch up \\({Figures}\\): the member does not answer");
@@ -67,6 +70,7 @@ public sealed class CatchingUpTests : IDisposable
         await UntilLoggedAsync("member cannot catch up", leader);
 
         link.Set(LinkFault.None);
+        back.Set(LinkFault.None);
         (await replacing.WaitAsync(_patience.Token)).Should().Be(0, replace.Errors);
         replace.Errors.Should().ContainAll($"member {id} cannot catch up (", $"member {id} is catching up: ");
         leader.Process.Errors.Split("sending database snapshot").Should().HaveCount(2);

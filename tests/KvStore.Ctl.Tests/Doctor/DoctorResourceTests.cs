@@ -99,14 +99,14 @@ public sealed class DoctorResourceTests : IDisposable
         using var disk = await HangingDisk.CreateAsync();
         var archive = _folder.Combine("archive");
         var (member, client) = await StartAsync(
-            NewMember().With("--archive-url=file://" + archive, "--audit-log=" + _folder.Combine("audit.log")).In(disk.Environment));
+            NewMember().With("--archive-url=file://" + archive, "--archive-queue-bytes=16MiB", "--audit-log=" + _folder.Combine("audit.log")).In(disk.Environment));
         await UntilStatusAsync(client, static status => status.Archive is { IsWriter: true, Revision: > 0, Problem: "" });
         await UntilAsync([], member.Endpoint, Usual);
 
         disk.Hang(DiskCall.Write, "audit.log");
         await File.WriteAllTextAsync(archive + ".lost", "");
         FileNames.Exchange(archive, archive + ".lost");
-        for (var n = 0; n < 6; n++)
+        for (var n = 0; n < 40; n++)
             await PutAsync(client, bytes: 1_000_000);
         FileNames.Exchange(archive, archive + ".lost");
 

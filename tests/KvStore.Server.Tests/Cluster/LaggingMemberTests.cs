@@ -41,6 +41,8 @@ public sealed class LaggingMemberTests : IDisposable
         late.Start();
         await UntilSaidReadyAsync();
         await late.KillAsync();
+        await first.UntilReadyAsync(Patience);
+        await second.UntilReadyAsync(Patience);
 
         var value = Convert.ToBase64String(new byte[10_000]);
         var written = await Task.WhenAll(Enumerable.Range(0, Writers).Select(async writer =>

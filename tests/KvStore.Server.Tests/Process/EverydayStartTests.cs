@@ -45,7 +45,8 @@ public sealed class EverydayStartTests
     public async Task Member_WhoseTimesAreAllForEver_ServesAUser()
     {
         using var folder = new TestFolder();
-        var times = ServerOptions.Flags.All.OfType<ServerFlag<TimeSpan>>().Select(static flag => $"--{flag.Name}=2562047h");
+        // The archive's interval has a highest value.
+        var times = ServerOptions.Flags.All.OfType<ServerFlag<TimeSpan>>().Except([ServerOptions.ArchiveIntervalFlag]).Select(static flag => $"--{flag.Name}=2562047h");
         using var member = ServerProcess.OneMember(
             Checkout.Server, folder.Combine("data"), [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]);
         member.Start();

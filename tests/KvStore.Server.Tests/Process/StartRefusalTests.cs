@@ -155,7 +155,7 @@ public sealed class StartRefusalTests
         for (var i = 0; i < 2; i++)
         {
             using var again = member.With("--initial-cluster-state", state);
-            AssertRefusal(await EndAsync(again), folder.Combine("wal"), "the log is missing", folder.Combine("data"), "restore from a snapshot");
+            AssertRefusal(await EndAsync(again), folder.Combine("wal"), "the log is missing", folder.Combine("data"), "kvctl member recover", "restore a backup");
         }
     }
 
