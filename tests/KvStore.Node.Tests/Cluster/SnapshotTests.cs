@@ -34,6 +34,23 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public void OldStore_StaysOpen_UntilTheWatchLaneHasTheNewOne()
+    {
+        var cluster = TestCluster.Found(3, seed: 1, ShortLog);
+        var (_, late) = LeaveOneBehind(cluster);
+        late.Start();
+        late.Process.Hang(TimeSpan.FromSeconds(30), "watch");
+        cluster.Until(() => late.Traced.Any(traced => traced.Kind == TraceKind.SnapshotInstalled), "the snapshot");
+        var destroyed = 0;
+        late.Stores.Options.BeforeCall = call => destroyed += call == StoreCall.Destroy ? 1 : 0;
+
+        cluster.Run(TimeSpan.FromSeconds(5));
+        destroyed.Should().Be(0);
+        cluster.Run(TimeSpan.FromSeconds(30));
+        destroyed.Should().Be(1);
+    }
+
+    [Fact]
     public void LateMember_GetsTheLimits_AndRefusesAlike()
     {
         var cluster = TestCluster.Found(3, seed: 1, ShortLog);

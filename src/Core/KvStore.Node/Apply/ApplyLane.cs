@@ -371,7 +371,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _defragmentations.Clear();
         _store.Replace(now, _applier);
         _changes?.OnStore(now.Store, _last.Index, now.Mvcc.Writer.Current);
-        _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc)));
+        _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc), before.Mvcc.OpenView()));
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
         _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));
         ReportFacts();

@@ -108,6 +108,7 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
                 break;
             case WatchMessageKind.StoreReplaced:
                 OnStoreReplaced(message.History!);
+                message.OldView?.Dispose();
                 break;
             case WatchMessageKind.ListWatchers:
                 message.OnListed!(ListWatchers());

@@ -19,6 +19,8 @@ public readonly record struct WatchMessage
 
     public IWatchHistory? History { get; private init; }
 
+    public IDisposable? OldView { get; private init; }
+
     public Action<ListedWatcher[]>? OnListed { get; private init; }
 
     public long WatchId { get; private init; }
@@ -53,8 +55,10 @@ public readonly record struct WatchMessage
 
     public static WatchMessage Tick(Instant now) => new() { Kind = WatchMessageKind.Tick, Now = now };
 
-    public static WatchMessage StoreReplaced(IWatchHistory history) =>
-        new() { Kind = WatchMessageKind.StoreReplaced, History = history };
+    /// <param name="history">That of the new store.</param>
+    /// <param name="oldView">Keeps the old store open, which the lane may read until it gets this message. The lane disposes it.</param>
+    public static WatchMessage StoreReplaced(IWatchHistory history, IDisposable? oldView = null) =>
+        new() { Kind = WatchMessageKind.StoreReplaced, History = history, OldView = oldView };
 
     /// <summary>The lane calls <paramref name="onListed"/> with all watchers. It must not block.</summary>
     public static WatchMessage ListWatchers(Action<ListedWatcher[]> onListed) => new() { Kind = WatchMessageKind.ListWatchers, OnListed = onListed };
