@@ -5,7 +5,7 @@ using Amazon.S3;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Says in one line why a request to S3 or STS has failed, in the words of whoever refused it.</summary>
+/// <summary>Says in one line why a request to S3 or STS has failed, in the words of the server that refused it.</summary>
 internal static partial class FailureText
 {
     /// <summary>Amazon's refusals name a user, an action, an object and a policy. A proxy may send a whole page.</summary>

@@ -226,7 +226,7 @@ internal sealed record QueueView(QueueFile[] Files, FeedHead Head, DateTime Head
     /// <summary>The size of the files that have changes which are not known to be archived.</summary>
     public long WaitingBytes { get; init; }
 
-    /// <summary>How long the room lasts at the present rate of changes, if none are archived.</summary>
+    /// <summary>How long the free space lasts at the present rate of changes, if none are archived.</summary>
     public TimeSpan TimeLeft { get; init; }
 
     public string? Problem { get; init; }

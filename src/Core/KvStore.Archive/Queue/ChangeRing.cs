@@ -21,7 +21,7 @@ internal sealed class ChangeRing(int capacity)
 
     public bool HasRoomFor(long bytes) => UsedBytes + bytes <= _bytes.Length;
 
-    /// <summary>False if there is no room. Whoever reads the next change notices that by <see cref="QueuedChange.Previous"/>.</summary>
+    /// <summary>False if there is no room. The reader of the next change notices that by <see cref="QueuedChange.Previous"/>.</summary>
     public bool TryAdd(in QueuedChange change, ReadOnlySpan<byte> results)
     {
         if (!HasRoomFor(QueuedChange.HeadBytes + results.Length))

@@ -14,7 +14,7 @@ internal static class LargeChange
     /// <param name="change">Its head.</param>
     /// <param name="results">Has the first piece, and takes the others.</param>
     /// <param name="rows">The rows after the first piece.</param>
-    /// <param name="bytesMax">The room in the queue.</param>
+    /// <param name="bytesMax">The free space in the queue.</param>
     public static QueuedChange? TryWrite(QueueDirectory directory, QueuedChange change, ByteWriter results, StoreBatch.Reader rows, long bytesMax)
     {
         var path = directory.PathOf(change.Point.Index);

@@ -14,7 +14,7 @@ internal sealed class CarriedAnswers(PeerTransportOptions options, Func<Func<str
 
     private readonly Channel<byte[]> _answers = CallFrames.NewQueue();
 
-    /// <summary>Whoever removes a call disposes its source.</summary>
+    /// <summary>The thread that removes a call disposes its source.</summary>
     private readonly ConcurrentDictionary<long, CancellationTokenSource> _running = new();
 
     /// <summary>Runs until the connection ends, and then cancels the calls that are left.</summary>
