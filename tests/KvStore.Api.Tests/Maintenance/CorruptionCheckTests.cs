@@ -167,6 +167,16 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         (await _check.CheckSelfAsync(default)).Should().Be(new Difference(_host.Member.Status.Self, Third, "keys", Record: null));
     }
 
+    [Fact]
+    public async Task Start_AnotherAnswersBeforeItHasConnected_TheRecordIsNamed()
+    {
+        var (questions, page) = (0, new Protocol.Commands.StateRecords());
+        _host.Peers.Connected = null;
+        _host.Peers.Answer = (_, method, _) => method == "hashkv" ? new HashKVResponse(_own) { Hash = _own.Hash + 1 }.ToByteArray() : page.ToByteArray();
+        _host.Peers.OnFeaturesAsked = () => _host.Peers.Features = ++questions < 3 ? Platform.PeerFeatures.None : Platform.PeerFeatures.All;
+        (await _check.CheckSelfAsync(default))!.Record.Should().Be($"k at revision {_own.HashRevision}");
+    }
+
     /// <summary>M21: a member of etcd 3.5 stops when it is asked for this; here nothing is raised.</summary>
     [Fact]
     public async Task Alarm_OfNoKnownKind_IsRefused()

@@ -18,6 +18,8 @@ internal sealed class NoPeers : IPeerCalls
 
     public PeerFeatures Features { get; set; }
 
+    public Action? OnFeaturesAsked { get; set; }
+
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
     public ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
@@ -27,5 +29,9 @@ internal sealed class NoPeers : IPeerCalls
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
 
-    public PeerFeatures FeaturesOf(MemberId member) => Features;
+    public PeerFeatures FeaturesOf(MemberId member)
+    {
+        OnFeaturesAsked?.Invoke();
+        return Features;
+    }
 }

@@ -94,6 +94,7 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     public async Task<Difference> FindAsync(Verdict verdict, MemberId corrupt, CancellationToken stopping)
     {
         var found = verdict.Between(corrupt);
+        await UntilIntroducedAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping).ConfigureAwait(false);
         for (var from = 0L; await PagesAsync(verdict, [found.Member, found.Other], found.Table, from, stopping).ConfigureAwait(false) is [var one, var other];)
         {
             if (ComparedTables.FirstDifference(one, other) is { } record)
@@ -149,6 +150,14 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         }
 
         stopping.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>A peer says what it knows when it connects. A member that has just started may have got its hash before that.</summary>
+    private async Task UntilIntroducedAsync(MemberId member, CancellationToken stopping)
+    {
+        var started = time.GetTimestamp();
+        while (peers.FeaturesOf(member) == PeerFeatures.None && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < Patience)
+            await Task.Delay(Patience / 100, time, stopping).ConfigureAwait(false);
     }
 
     private TimeSpan PatienceSince(long started) => Patience + (SlownessMax * time.GetElapsedTime(started));
