@@ -42,11 +42,23 @@ public sealed class AppliedVotersTests
         _voters.Of(new LogIndex(40), isSettled: true).Should().Equal(One, Two);
     }
 
-    private void Learn(ulong applied, params MemberId[] voters) => _voters.Learn(new NodeStatus
+    [Fact]
+    public void Leader_ThatHasNotAppliedAChange_LeadsTheEarlierVoters()
+    {
+        static NodeStatus Leading(NodeStatus status) => status with { Role = NodeRole.Leader };
+        Learn(63, One);
+        _voters.LeadsEarlierVoters(Leading(Status(52, One, Two))).Should().BeTrue();
+        _voters.LeadsEarlierVoters(Status(52, One, Two)).Should().BeFalse();
+        _voters.LeadsEarlierVoters(Leading(Status(63, One))).Should().BeFalse();
+    }
+
+    private void Learn(ulong applied, params MemberId[] voters) => _voters.Learn(Status(applied, voters));
+
+    private static NodeStatus Status(ulong applied, params MemberId[] voters) => new()
     {
         Cluster = new ClusterId(1),
         Self = voters[0],
         AppliedIndex = new LogIndex(applied),
         Members = [.. voters.Select(static id => new Member { Id = id }), new Member { Id = new MemberId(9), IsLearner = true }],
-    });
+    };
 }

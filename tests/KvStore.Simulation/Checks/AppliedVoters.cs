@@ -21,13 +21,19 @@ public sealed class AppliedVoters
             (_latestAt, _latest) = (status.AppliedIndex, status.Members);
     }
 
+    /// <summary>
+    /// True for a leader that has not applied the newest change of the members. As in etcd, it commits with a majority of the voters before
+    /// that change, and each majority of the later ones has one of those.
+    /// </summary>
+    public bool LeadsEarlierVoters(NodeStatus status) => status.IsLeader && !VotersOf(status.Members).SequenceEqual(VotersOf(_latest));
+
     /// <summary>The voters for an entry that a member has applied, for the first time or again; empty where nobody outside can say.</summary>
     /// <param name="index">Of the entry.</param>
     /// <param name="isSettled">False while the membership changes: then the voters depend on the index.</param>
     public IReadOnlyList<MemberId> Of(LogIndex index, bool isSettled)
     {
         if (_runs.Count == 0 || index > _runs[^1].Last)
-            Extend(index, isSettled ? [.. _latest.Where(static member => !member.IsLearner).Select(static member => member.Id)] : []);
+            Extend(index, isSettled ? [.. VotersOf(_latest)] : []);
         foreach (var (first, last, voters) in _runs)
         {
             if (index >= first && index <= last)
@@ -36,6 +42,8 @@ public sealed class AppliedVoters
 
         return [];
     }
+
+    private static IEnumerable<MemberId> VotersOf(IEnumerable<Member> members) => members.Where(static member => !member.IsLearner).Select(static member => member.Id);
 
     private void Extend(LogIndex index, IReadOnlyList<MemberId> voters)
     {

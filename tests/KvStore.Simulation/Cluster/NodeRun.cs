@@ -38,6 +38,7 @@ public sealed class NodeRun
     private readonly DurableQuorum _disks;
     private readonly AppliedVoters _voters = new();
     private Instant _faultsEnd;
+    private Instant _leadersSettled;
     private int _crashes;
     private long _streams;
     private long _watched;
@@ -144,15 +145,18 @@ public sealed class NodeRun
         foreach (var other in _members.Values)
             LearnVoters(other);
         // While the membership changes it depends on the index who is a voter, and the members know that better than we do.
-        var isSettled = World.Now >= _operator.LastChange + MembershipSettled;
+        var isSettled = World.Now >= _operator.LastChange + MembershipSettled && World.Now >= _leadersSettled;
         var voters = _voters.Of(index, isSettled).Select(id => _members[id].Disk).ToList();
         _disks.OnApplied(index, voters, _sampling);
     }
 
     private void LearnVoters(NodeMember member)
     {
-        if (member.Node is { } node)
-            _voters.Learn(node.Status);
+        if (member.Node is not { } node)
+            return;
+        _voters.Learn(node.Status);
+        if (_voters.LeadsEarlierVoters(node.Status))
+            _leadersSettled = World.Now + MembershipSettled;
     }
 
     internal void Join(BootstrapPlan plan)
