@@ -76,11 +76,11 @@ public sealed class AcquaintancesTests
     {
         var members = Found(3, _prng);
         var (known, status) = (members[0].Known, members[0].Status);
-        known.OnAnswer(members[1].Id, isOfOtherCluster: true);
+        known.OnAnswer(members[1].Id, refusesData: true);
         known.IsOutvoted(status).Should().BeFalse();
-        known.OnAnswer(members[2].Id, isOfOtherCluster: true);
+        known.OnAnswer(members[2].Id, refusesData: true);
         known.IsOutvoted(status).Should().BeTrue();
-        known.OnAnswer(members[2].Id, isOfOtherCluster: false);
+        known.OnAnswer(members[2].Id, refusesData: false);
         known.IsOutvoted(status).Should().BeFalse();
     }
 

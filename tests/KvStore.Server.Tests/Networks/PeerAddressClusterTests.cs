@@ -58,7 +58,10 @@ public sealed class PeerAddressClusterTests
         closed.Start();
         await closed.UntilLoggedAsync("another data directory");
         await closed.UntilLoggedAsync("no quorum");
+        await closed.UntilLoggedAsync("opened the client ports");
         closed.Process.Errors.Should().NotContainAny("ready to serve", "peer became active");
+        var read = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(closed), "--command-timeout=2s", "get", "k", "--consistency=s"]);
+        read.Errors.Should().Contain("no leader");
     }
 
     [Fact]

@@ -16,6 +16,8 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
+    private const string Mismatch = "history mismatch";
+
     /// <summary>How often applied indexes are stored. On a busy cluster, each probe brings new ones.</summary>
     private static readonly TimeSpan SaveInterval = TimeSpan.FromSeconds(5);
 
@@ -126,10 +128,14 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>Call this when a peer has accepted a stream of this member, or refused it.</summary>
+    /// <remarks>A member whose peer port is closed gets no introductions, so it learns only from these answers that its data is refused.</remarks>
     public void OnAnswer(MemberId peer, GrpcStatus answer)
     {
+        var self = _status().Self;
+        var refusesData = PeerHandshake.IsFromOtherCluster(answer) || answer == Refuse(IsNew(self)) || answer == Refuse(IsOld(self))
+            || answer.Message.StartsWith(Mismatch, StringComparison.Ordinal);
         lock (_lock)
-            _known.OnAnswer(peer, PeerHandshake.IsFromOtherCluster(answer));
+            _known.OnAnswer(peer, refusesData);
     }
 
     /// <summary>Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.</summary>
@@ -202,7 +208,7 @@ internal sealed class HistoryGate : IPeerGate
         PeerVerdict.DirectoryIsOld => Refuse(IsOld(from)),
         PeerVerdict.OwnDirectoryIsNew => Refuse(_ownFault = IsNew(_status().Self)),
         PeerVerdict.OwnDirectoryIsOld => Refuse(_ownFault = IsOld(_status().Self)),
-        _ => Refuse($"history mismatch: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
+        _ => Refuse($"{Mismatch}: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
             + "they were not founded or restored together, so stop the one whose data you do not want"),
     };
 

@@ -27,8 +27,8 @@ public sealed class Acquaintances
     /// <summary>The peers whose last introduction showed another history.</summary>
     private readonly HashSet<MemberId> _foreign = [];
 
-    /// <summary>The peers at whose address a member of a cluster with another ID answers.</summary>
-    private readonly HashSet<MemberId> _ofOtherCluster = [];
+    /// <summary>The peers that have refused this member for its cluster, history or directory.</summary>
+    private readonly HashSet<MemberId> _refusing = [];
 
     /// <summary>The value of <see cref="Changes"/> when a member's directory was learned in this run.</summary>
     private readonly Dictionary<ulong, long> _directoryChanges = [];
@@ -164,12 +164,12 @@ public sealed class Acquaintances
     }
 
     /// <summary>Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.</summary>
-    public void OnAnswer(MemberId peer, bool isOfOtherCluster)
+    public void OnAnswer(MemberId peer, bool refusesData)
     {
-        if (isOfOtherCluster)
-            _ofOtherCluster.Add(peer);
+        if (refusesData)
+            _refusing.Add(peer);
         else
-            _ofOtherCluster.Remove(peer);
+            _refusing.Remove(peer);
     }
 
     /// <summary>True if this member has no leader, and so many voters are of another history or cluster that it cannot get one.</summary>
@@ -179,7 +179,7 @@ public sealed class Acquaintances
         foreach (var member in status.Members)
         {
             voters += member.IsLearner ? 0 : 1;
-            foreign += !member.IsLearner && (_foreign.Contains(member.Id) || _ofOtherCluster.Contains(member.Id)) ? 1 : 0;
+            foreign += !member.IsLearner && (_foreign.Contains(member.Id) || _refusing.Contains(member.Id)) ? 1 : 0;
         }
 
         return !status.HasLeader && foreign > 0 && voters - foreign <= voters / 2;
