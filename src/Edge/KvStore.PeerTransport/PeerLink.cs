@@ -118,7 +118,7 @@ internal sealed class PeerLink : IAsyncDisposable
         {
             while (await _probeDue.Reader.ReadAsync(stop).ConfigureAwait(false))
             {
-                if (_hasCalledBack || (await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false) is { NeverSent: true } && CanCallBack))
+                if (_hasCalledBack || (MissesPeer(await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false)) && CanCallBack))
                     await CompareWaysAsync(stop).ConfigureAwait(false);
             }
         }
@@ -127,6 +127,9 @@ internal sealed class PeerLink : IAsyncDisposable
             // the link was stopped
         }
     }
+
+    private static bool MissesPeer(GrpcException? failure) =>
+        failure is not null && (failure.NeverSent || PeerHandshake.IsFromOtherMember(failure.Status) || PeerHandshake.IsFromOtherCluster(failure.Status));
 
     /// <summary>The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a closed port.</summary>
     private async Task CompareWaysAsync(CancellationToken stop)

@@ -26,6 +26,7 @@ internal sealed class PeerStream
     private readonly byte[] _batch;
     private long _acceptedAt;
     private bool _isConnected;
+    private bool _hasLeft;
     private string? _lastFailure;
     private GrpcStatus _lastRefusal = GrpcStatus.OK;
 
@@ -138,6 +139,7 @@ internal sealed class PeerStream
         using var lost = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var leave = new CancellationTokenSource();
         var dialling = DialAgainAsync(leave, lost.Token);
+        _hasLeft = false;
         GrpcStatus end;
         try
         {
@@ -148,7 +150,11 @@ internal sealed class PeerStream
             await lost.CancelAsync().ConfigureAwait(false);
         }
 
-        return await dialling.ConfigureAwait(false) ?? throw new GrpcException(end);
+        var dialled = await dialling.ConfigureAwait(false) ?? throw new GrpcException(end);
+        // The connection was lost just as the new one came, or the peer has not taken its frames in time.
+        if (!_hasLeft)
+            ReportLoss();
+        return dialled;
     }
 
     /// <summary>Null if cancelled. Cancels <paramref name="found"/> when it has a connection.</summary>
@@ -205,7 +211,8 @@ internal sealed class PeerStream
     private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
     {
         await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
-        await ended.WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, over).ConfigureAwait(false);
+        await ended.WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, CancellationToken.None).ConfigureAwait(false);
+        _hasLeft = true;
     }
 
     private async Task SendWaitingAsync(Stream stream, CancellationToken cancellationToken)
@@ -307,7 +314,12 @@ internal sealed class PeerStream
 
         if (wasAccepted)
             _link.Events.OnDisconnected?.Invoke(_link.Member, _channel, end.Message);
-        // Not for snapshots: their sender notices lost parts itself, and the peer may still be reachable for raft.
+        ReportLoss();
+    }
+
+    /// <summary>Not for snapshots: their sender notices lost parts itself, and the peer may still be reachable for raft.</summary>
+    private void ReportLoss()
+    {
         if (_channel != PeerChannel.Snapshot)
             _link.OnUnreachable();
     }

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Threading.Channels;
 using KvStore.Grpc;
 using KvStore.Primitives;
@@ -25,7 +26,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
     /// <summary>One request for each purpose.</summary>
     private const int RequestsMax = 4;
 
-    private readonly ConcurrentDictionary<MemberId, Line> _lines = new();
+    /// <summary>The newest last. A stream that the peer has given up may be accepted after its successor, and must not end that one's line.</summary>
+    private readonly ConcurrentDictionary<MemberId, ImmutableList<Line>> _lines = new();
     private readonly ConcurrentDictionary<(MemberId Peer, string Purpose), TaskCompletionSource<CalledBackConnection>> _awaited = new();
 
     /// <summary>False if the peer itself has refused us, as it would on any connection.</summary>
@@ -33,12 +35,13 @@ internal sealed class CallBacks(PeerTransportOptions options)
         failure.Code is not (StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
         || PeerHandshake.IsFromOtherCluster(failure) || PeerHandshake.IsFromOtherMember(failure);
 
-    public bool CanAsk(MemberId peer) => _lines.ContainsKey(peer);
+    public bool CanAsk(MemberId peer) => _lines.GetValueOrDefault(peer) is [_, ..];
 
     /// <summary>Writes requests to the control stream of a peer that knows call-backs, until <paramref name="ended"/> is cancelled.</summary>
     public async Task AskOnAsync(MemberId peer, Stream control, CancellationToken ended)
     {
-        var line = _lines[peer] = new Line();
+        var line = new Line();
+        _lines.AddOrUpdate(peer, [line], (_, lines) => lines.Add(line));
         try
         {
             await foreach (var purpose in line.Requests.Reader.ReadAllAsync(ended).ConfigureAwait(false))
@@ -50,7 +53,8 @@ internal sealed class CallBacks(PeerTransportOptions options)
         }
         finally
         {
-            _lines.TryRemove(KeyValuePair.Create(peer, line));
+            _lines.AddOrUpdate(peer, [], (_, lines) => lines.Remove(line));
+            _lines.TryRemove(KeyValuePair.Create(peer, ImmutableList<Line>.Empty));
             line.Requests.Writer.Complete();
             line.Ended.SetResult();
         }
@@ -59,7 +63,7 @@ internal sealed class CallBacks(PeerTransportOptions options)
     /// <summary>A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.</summary>
     public async Task<CalledBackConnection?> RequestAsync(MemberId peer, string purpose, Metadata headers, CancellationToken stop)
     {
-        if (!_lines.TryGetValue(peer, out var line))
+        if (_lines.GetValueOrDefault(peer) is not [.., var line])
             return null;
         using var late = new CancellationTokenSource(options.ConnectTimeout, options.Time);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
