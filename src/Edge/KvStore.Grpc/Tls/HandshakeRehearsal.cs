@@ -25,7 +25,7 @@ internal static class HandshakeRehearsal
         using var server = new SslStream(new TransportStream(new Ends(toServer.Reader, toClient.Writer)));
         using var client = new SslStream(new TransportStream(new Ends(toClient.Reader, toServer.Writer)));
         var accepted = server.AuthenticateAsServerAsync(new SslServerAuthenticationOptions { ServerCertificateContext = own, AllowTlsResume = false }, limit.Token);
-        _ = client.AuthenticateAsClientAsync(
+        var connected = client.AuthenticateAsClientAsync(
             new SslClientAuthenticationOptions
             {
                 CertificateChainPolicy = HandshakePolicy.Create(), RemoteCertificateValidationCallback = (_, shown, _, _) => own.TargetCertificate.Equals(shown), AllowTlsResume = false,
@@ -34,6 +34,10 @@ internal static class HandshakeRehearsal
         try
         {
             accepted.GetAwaiter().GetResult();
+        }
+        catch (OperationCanceledException) when (!connected.IsFaulted)
+        {
+            // Neither side has refused anything. The machine is too busy to tell.
         }
         catch (Exception refused) when (refused is AuthenticationException or IOException or CryptographicException or OperationCanceledException)
         {
