@@ -38,6 +38,20 @@ public sealed class SavedArchiveTests : IAsyncDisposable
         (await _ctl.CtlAsync("archive", "get", Save(archive), "key1", "--at", "2027-01-01 00:00Z")).Errors.Should().Contain("has times in the future");
     }
 
+    /// <summary>Seed 9401045: a member died with that upload under way, and another deleted its parts as unfinished.</summary>
+    [Fact]
+    public void Base_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(3) }).UntilArchived();
+        var older = archive.Store.Names("/parts/");
+        archive.Write(1);
+        archive.Cluster.Until(() => archive.Store.Names("/bases/").Count == 2, "a second base");
+
+        archive.Store.Names("/parts/").Except(older).ToList().ForEach(archive.Store.Delete);
+
+        archive.Restore().Should().Be(archive.State);
+    }
+
     [Theory]
     [InlineData("/parts/")]
     [InlineData("/bases/")]

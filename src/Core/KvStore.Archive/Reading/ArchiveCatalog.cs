@@ -21,6 +21,12 @@ internal sealed class ArchiveCatalog
     /// <summary>The objects whose segments are all in another one.</summary>
     public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
 
+    /// <summary>
+    /// Bases without any part, which follow another of their span. The last upload of a base can arrive after the parts were deleted as
+    /// unfinished. No moment is lost, because the earlier base has them all.
+    /// </summary>
+    public List<ListedBase> Abandoned { get; } = [];
+
     /// <summary>Objects in the history's folders whose names mean nothing.</summary>
     public List<string> Strangers { get; } = [];
 
@@ -39,6 +45,14 @@ internal sealed class ArchiveCatalog
             var after = folder == ArchiveNames.Segments && mergedUpTo > 0 ? ArchiveNames.OfSegment(history, mergedUpTo) : "";
             foreach (var listed in store.List(ArchiveNames.Folder(history, folder), after))
                 catalog.Add(listed, changes);
+        }
+
+        for (var place = catalog.Bases.Count - 1; place > 0; place--)
+        {
+            if (catalog.Parts.ContainsKey(catalog.Bases[place].Id) || catalog.Bases[place].Span != catalog.Bases[place - 1].Span)
+                continue;
+            catalog.Abandoned.Add(catalog.Bases[place]);
+            catalog.Bases.RemoveAt(place);
         }
 
         changes.Sort(static (left, right) => (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged)));
