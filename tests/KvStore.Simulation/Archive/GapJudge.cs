@@ -29,7 +29,8 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
 
     public void OnStart()
     {
-        _applied = disk.PowerLosses == _powerLosses ? _inFiles : LogIndex.Zero;
+        // This start may fail before it opens the store, and the next one must still know of the loss.
+        _applied = _inFiles = disk.PowerLosses == _powerLosses ? _inFiles : LogIndex.Zero;
         (_powerLosses, _bytesInMemory, KnownEnd) = (disk.PowerLosses, 0, LogIndex.Zero);
     }
 
