@@ -91,10 +91,10 @@ public sealed class ContainerTests(ITestOutputHelper output)
     [InlineData(128)]
     public async Task FullMember_IsCopiedDefragmentedAndEmptied(long mebibytes)
     {
-        using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], inGroups: true);
+        using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], inGroups: true, further: "--snapshot-catchup-entries=10");
         var channel = cluster.Connect(0);
         await cluster.Members[2].KillAsync();
-        // More than the log keeps, so that the member gets a snapshot.
+        // More than the log keeps with that flag, so that the member gets a snapshot.
         for (var key = 0; key < 200; key++)
             await EventuallyAsync(() => PutAsync(channel, $"large/{key}", Noise(1_000_000, key)));
         var keys = await BudgetTests.FillAsync(channel, keyBytes: 20);

@@ -35,12 +35,12 @@ internal sealed class SmallCluster : IDisposable
     }
 
     /// <summary>The election timeout is long, because other tests keep the machine busy.</summary>
-    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false, int electionMilliseconds = 5000)
+    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false, int electionMilliseconds = 5000, params string[] further)
     {
         var cluster = new SmallCluster();
         try
         {
-            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls, electionMilliseconds);
+            await cluster.StartMembersAsync(mebibytes, inGroups, hasTls, electionMilliseconds, further);
             return cluster;
         }
         catch
@@ -130,10 +130,10 @@ internal sealed class SmallCluster : IDisposable
         _folder.Dispose();
     }
 
-    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls, int electionMilliseconds)
+    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls, int electionMilliseconds, string[] further)
     {
         string[] flags = [$"--election-timeout={electionMilliseconds}", "--heartbeat-interval=100", "--quota-backend-bytes=-1", .. hasTls ? await TlsFlagsAsync() : []];
-        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, mebibytes.Length, hasTls ? "https" : "http", _ => flags);
+        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, mebibytes.Length, hasTls ? "https" : "http", _ => [.. flags, .. further]);
         foreach (var (member, bytes) in members.Zip(mebibytes.Select(static size => size * Mebi)))
         {
             if (inGroups)
