@@ -44,6 +44,16 @@ public sealed class DecodedValueTests
 
         """);
 
+    /// <summary>An API server up to 1.24 stores an empty `clusterName` in every object. As a number, it would make kubectl refuse the output.</summary>
+    [Fact]
+    public void FieldsAndKindsOfEarlierReleases_HaveTheirNames()
+    {
+        Compact(Stored("v1", "Service", Metadata("web", Field(15, "")), Field(2, Field(16, "*")))).Should().Be("""
+            {"apiVersion":"v1","kind":"Service","metadata":{"name":"web","namespace":"shop"},"spec":{"topologyKeys":["*"]}}
+            """);
+        Compact(Stored("policy/v1beta1", "PodSecurityPolicy", Metadata("open"), Field(2, Field(1, 1)))).Should().Contain("\"privileged\":true");
+    }
+
     [Fact]
     public void ManagedFields_AreShownWhenAskedFor() =>
         Decode(Pod()).WithManagedFields().ToYaml().Should().Contain("  managedFields:\n  - fieldsV1:\n      f:spec: {}\n    manager: kubectl\n");
@@ -87,6 +97,8 @@ public sealed class DecodedValueTests
 
     [Theory]
     [InlineData("k8s:enc:aescbc:v1:key1:a:b", "# encrypted by aescbc with key key1, 26 bytes\n")]
+    [InlineData("k8s:enc:aescbc:v1:key-2025-03-04T10:05:00+01:00:\0x:", "# encrypted by aescbc with key key-2025-03-04T10:05:00+01:00, 51 bytes\n")]
+    [InlineData("k8s:enc:secretbox:v1:team:blue:a:", "# encrypted by secretbox with key team:blue, 33 bytes\n")]
     [InlineData("k8s:enc:kms:v2:vault\e:\0", "# encrypted by kms v2 with key vault\\u001b, 23 bytes\n")]
     [InlineData("", "\n")]
     [InlineData("a\tb\r\n\e[2J\u202e\n", "a\tb\\r\n\\u001b[2J\\u202e\n")]

@@ -13,6 +13,16 @@ public sealed class ValueChangesTests
         Changes(before.WithManagedFields(), after.WithManagedFields()).Should().HaveCount(3).And.Contain(change => change.Contains("[manager=helm]"));
     }
 
+    [Fact]
+    public void LastAppliedConfiguration_IsFolded_UnlessManagedFieldsAreShown()
+    {
+        static DecodedValue Applied(string color) => Decode(Stored(
+            "v1", "ConfigMap", Metadata("settings", Entry(12, "kubectl.kubernetes.io/last-applied-configuration", $"all is {color}")), Entry(2, "color", color)));
+        Changes(Applied("red"), Applied("blue")).Should().Equal(
+            "Changed data.color: \"red\" > \"blue\"", "Changed metadata.annotations[\"kubectl.kubernetes.io/last-applied-configuration\"]: <folded> > <folded>");
+        Changes(Applied("red").WithManagedFields(), Applied("blue").WithManagedFields()).Should().Contain(change => change.Contains("all is blue"));
+    }
+
     [Theory]
     [InlineData("same", "same")]
     [InlineData("a\nb\nc\nd", "x\na\nb\nD", "Added line 1:  > x", "Changed line 4: c > D", "Removed line 4: d > ")]

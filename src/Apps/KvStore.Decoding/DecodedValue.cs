@@ -169,7 +169,7 @@ public sealed class DecodedValue
     private static DecodedValue? Encrypted(byte[] bytes)
     {
         if (!bytes.AsSpan().StartsWith("k8s:enc:"u8)
-            || Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax)).Split(':', 6) is not [_, _, var provider, var version, var name, _])
+            || Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax)).Split(':', 6) is not [_, _, var provider, var version, var name, var rest])
         {
             return null;
         }
@@ -177,8 +177,25 @@ public sealed class DecodedValue
         return new DecodedValue(bytes, ValueKind.Encrypted)
         {
             Provider = TerminalText.Line(provider == "kms" || version != "v1" ? $"{provider} {version}" : provider),
-            KeyName = TerminalText.Line(name),
+            KeyName = TerminalText.Line(provider == "kms" ? name : WholeName(name, rest)),
         };
+    }
+
+    /// <summary>
+    /// Only the name of a KMS cannot have colons, and nothing marks the end of another. So it goes on while the parts look like those of a time,
+    /// as k3s has them, or of a name. Random ciphertext does that once in 30,000 values.
+    /// </summary>
+    private static string WholeName(string name, string rest)
+    {
+        foreach (var part in rest.Split(':').SkipLast(1))
+        {
+            var isOfTime = name is [.., >= '0' and <= '9'] && part is [>= '0' and <= '9', >= '0' and <= '9', ..];
+            if (!(isOfTime || part.Length >= 4) || !part.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'))
+                break;
+            name += ":" + part;
+        }
+
+        return name;
     }
 
     private static Tree? Read(byte[] bytes)

@@ -11,6 +11,9 @@ public static class ValueChanges
     /// <summary>A longer path is cut, because each change below it repeats it.</summary>
     private const int PathLengthMax = 1000;
 
+    /// <summary>`kubectl apply` keeps the whole object in it once more, on one line.</summary>
+    private const string LastApplied = "metadata.annotations[\"kubectl.kubernetes.io/last-applied-configuration\"]";
+
     /// <summary>Fields that tell the items of Kubernetes' lists apart.</summary>
     private static readonly string[] ItemNames = ["name", "type", "manager", "ip", "key"];
 
@@ -19,7 +22,7 @@ public static class ValueChanges
     {
         if (before.Stored.SequenceEqual(after.Stored))
             return [];
-        var changes = Details(before, after).Take(ChangesMax + 1).ToList();
+        var changes = Details(before, after).Take(ChangesMax + 1).Select(change => after.ShowsManagedFields ? change : Folded(change)).ToList();
         if (!after.ShowsManagedFields && before.Fields is not null && after.Fields is not null
             && !Tree.AreEqual(before.ManagedFields() ?? TreeLiteral.Null, after.ManagedFields() ?? TreeLiteral.Null))
         {
@@ -35,6 +38,12 @@ public static class ValueChanges
         var paths = changes.Select(static change => change.Path).Distinct()
             .OrderBy(static path => path.StartsWith("metadata.", StringComparison.Ordinal)).ToList();
         return paths.Count == 0 ? "no change" : string.Join(", ", paths.Take(pathsMax)) + (paths.Count > pathsMax ? $" and {paths.Count - pathsMax} more" : "");
+    }
+
+    private static FieldChange Folded(FieldChange change)
+    {
+        static string? Fold(string? json) => json is ['"', ..] ? "<folded>" : json;
+        return change.Path == LastApplied ? change with { Before = Fold(change.Before), After = Fold(change.After) } : change;
     }
 
     /// <summary>For a change of the whole value, whose two summaries may be equal.</summary>

@@ -13,10 +13,13 @@ internal static class FieldTable
     /// <summary>Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as <c>apps/v1.Deployment</c>.</summary>
     public static MessageField[]? Find(string message) => Messages.GetValueOrDefault(message)?.Value;
 
-    private static Dictionary<string, Lazy<MessageField[]>> Load()
+    private static Dictionary<string, Lazy<MessageField[]>> Load() => Lines("kubernetes-fields.txt").Concat(Lines("kubernetes-retired-fields.txt"))
+        .GroupBy(line => $"{line.Section}.{line.Message}", StringComparer.Ordinal)
+        .ToDictionary(lines => lines.Key, lines => new Lazy<MessageField[]>(() => [.. lines.SelectMany(Parse)]), StringComparer.Ordinal);
+
+    private static IEnumerable<Line> Lines(string resource)
     {
-        using var reader = new StreamReader(typeof(FieldTable).Assembly.GetManifestResourceStream("kubernetes-fields.txt")!);
-        var messages = new Dictionary<string, Lazy<MessageField[]>>(StringComparer.Ordinal);
+        using var reader = new StreamReader(typeof(FieldTable).Assembly.GetManifestResourceStream(resource)!);
         var section = "";
         while (reader.ReadLine() is { } line)
         {
@@ -26,13 +29,14 @@ internal static class FieldTable
             }
             else if (line is not ([] or ['#', ..]))
             {
-                var (home, words) = (section, line.Split(' ', 2));
-                messages.Add($"{home}.{words[0]}", new(() => words is [_, var fields] ? [.. fields.Split(' ').Select(word => Parse(word, home))] : []));
+                var words = line.Split(' ', 2);
+                yield return new Line(section, words[0], words is [_, var fields] ? fields : "");
             }
         }
-
-        return messages;
     }
+
+    private static IEnumerable<MessageField> Parse(Line line) =>
+        line.Fields.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => Parse(word, line.Section));
 
     private static MessageField Parse(string word, string section)
     {
@@ -46,6 +50,8 @@ internal static class FieldTable
             IsOmittedIfEmpty: word[^1] is '?' or '!',
             IsOmittedIfZero: word[^1] == '!');
     }
+
+    private sealed record Line(string Section, string Message, string Fields);
 }
 
 internal enum FieldShape
