@@ -178,6 +178,22 @@ tests:
         eval_time: 4h
         exp_samples: [{labels: '{alertname="SpaceRunsOut", instance="fast"}', value: 1}]
 
+  - name: a disk fires if it is nearly full, or will be full within hours
+    interval: 5m
+    input_series:
+      - {series: 'kvstore_disk_free_bytes{instance="nearly-full"}', values: 2000000000x24}
+      - {series: 'kvstore_disk_size_bytes{instance="nearly-full"}', values: 20000000000x24}
+      - {series: 'kvstore_disk_free_bytes{instance="filling"}', values: 16000000000-300000000x24}
+      - {series: 'kvstore_disk_size_bytes{instance="filling"}', values: 20000000000x24}
+      - {series: 'kvstore_disk_free_bytes{instance="slowly"}', values: 9000000000-10000000x24}
+      - {series: 'kvstore_disk_size_bytes{instance="slowly"}', values: 20000000000x24}
+      - {series: 'kvstore_disk_free_bytes{instance="large"}', values: 100000000000x24}
+      - {series: 'kvstore_disk_size_bytes{instance="large"}', values: 1000000000000x24}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="DiskLow", alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{instance="nearly-full"}', value: 1}, {labels: '{instance="filling"}', value: 1}]
+
   - name: a certificate fires from 30 days before its end, and links to the installed page
     interval: 5m
     input_series:

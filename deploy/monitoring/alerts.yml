@@ -106,6 +106,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} % of {{ $labels.grpc_method }} fail."
           runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#requestsfail'
+      - alert: DiskLow
+        # A large disk may be full to that part and still have room for weeks. A merge takes space for minutes, so the trend is that of two hours.
+        expr: >-
+          kvstore_disk_free_bytes < 0.15 * kvstore_disk_size_bytes < 10e9
+          or kvstore_disk_free_bytes < 0.5 * kvstore_disk_size_bytes and predict_linear(kvstore_disk_free_bytes[2h], 4 * 3600) < 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the disk of {{ $labels.directory }} is filling up, and has {{ humanize $value }}B free."
+          runbook_url: '{{ or $externalLabels.kvstore_runbook "file:///usr/share/doc/kvstore/troubleshoot/index.md" }}#disklow'
       - alert: SpaceLow
         expr: 100 * etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 85
         for: 10m

@@ -3,6 +3,7 @@ using KvStore.Api;
 using KvStore.Grpc.Server;
 using KvStore.Node;
 using KvStore.PeerTransport;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
@@ -34,6 +35,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     ];
 
     private readonly ScrapeCounts _scrapes = new();
+    private readonly DiskMetrics _disks = new(new OsFileSystem(), options.WalDirectory is [_, ..] log ? [options.DataDirectory, log] : [options.DataDirectory]);
 
     public SlowRequests Slow => slow;
 
@@ -89,7 +91,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <param name="status">The node's status.</param>
     public async Task<string> WriteAsync(EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
     {
-        await Task.WhenAll(services.Metrics.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        await Task.WhenAll(services.Metrics.RefreshAsync(), _disks.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         return _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
     }
 
@@ -105,6 +107,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
             text.Only(name, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
+        _disks.WriteTo(text);
         (Audit?.Counts ?? default).WriteTo(text);
         MemberArchive.WriteMetrics(text, Archive);
         Peers.WriteTo(text, status, Network?.Counters ?? []);

@@ -154,6 +154,8 @@ public static class MetricTable
         new("kvstore_memory_keys_ratio", Gauge, "Memory of keys, versions and leases, as a part of their limit. Above 1, the NOSPACE alarm is raised."),
         new("kvstore_memory_clients_ratio", Gauge, "Memory of connections and their calls, as a part of their limit. From 1 on, calls are refused."),
         new("kvstore_overload_refusals_total", Counter, "Calls that got `too many requests`, or were ended because their client was slow. The log has advice for each cause. Label: `cause`."),
+        new("kvstore_disk_free_bytes", Gauge, "Space that the member may still use on the disk of --data-dir, and on that of --wal-dir. Label: `directory`."),
+        new("kvstore_disk_size_bytes", Gauge, "Size of that disk. Label: `directory`."),
         new("kvstore_build_info", Gauge, "Always 1; the label `release` is the release of KvStore."),
         new("kvstore_certificate_expiration_timestamp_seconds", Gauge, "Unix time at which the first certificate of a certificate or CA file expires. Label: `file`."),
         new("kvstore_limit_max", Gauge, "Keys, bytes, writes per second or bytes per second that the limit of a prefix allows. Labels: `prefix`, and `limit` with keys, bytes, writes_per_second or bytes_per_second."),

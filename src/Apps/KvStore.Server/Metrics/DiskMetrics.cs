@@ -1,0 +1,46 @@
+using KvStore.Api;
+using KvStore.Grpc;
+using KvStore.Platform;
+
+namespace KvStore.Server;
+
+/// <summary>Publishes how full the disks of the member's directories are. A disk that hangs keeps its last figures. Any thread.</summary>
+internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directories)
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+
+    private readonly BackgroundRead<Dictionary<string, DiskSpace>> _disks = new(_ => Measure(files, directories), Patience) { Last = [] };
+
+    public Task RefreshAsync() => _disks.RefreshAsync(CancellationToken.None).AsTask();
+
+    public void WriteTo(PrometheusText text)
+    {
+        Write("kvstore_disk_free_bytes", static disk => disk.FreeBytes);
+        Write("kvstore_disk_size_bytes", static disk => disk.TotalBytes);
+
+        void Write(string name, Func<DiskSpace, long> figure)
+        {
+            text.Family(name);
+            foreach (var (directory, disk) in _disks.Last!)
+                text.Sample(name, PrometheusText.Label("directory", directory), figure(disk));
+        }
+    }
+
+    private static Dictionary<string, DiskSpace> Measure(IFileSystem files, IEnumerable<string> directories)
+    {
+        var disks = new Dictionary<string, DiskSpace>();
+        foreach (var directory in directories)
+        {
+            try
+            {
+                disks[directory] = files.SpaceOf(directory);
+            }
+            catch (StorageException)
+            {
+                // The other metrics matter most when a disk has failed.
+            }
+        }
+
+        return disks;
+    }
+}
