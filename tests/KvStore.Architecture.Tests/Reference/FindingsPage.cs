@@ -13,20 +13,27 @@ internal static class FindingsPage
 
     private static readonly Dictionary<Ailment, (string Severity, string When)> _rows = new()
     {
+        [Ailment.ClusterSplit] = (Critical, "Servers with the same cluster ID serve under different leaders, or have different lists of members. Or two claim to be the same member."),
+        [Ailment.MembersDiffer] = (Critical, "Members have different revisions after the same entry of the log, different users, or different hashes of their keys. "
+            + $"Without `--hash`, stores are hashed only up to {(long)Of("CrossExamination.HashBytesMax") / 1_000_000} MB."),
         [Ailment.NoLeader] = (Critical, "A member has no leader."),
         [Ailment.QuorumAtRisk] = (Critical, "A voting member is down, and one more failure stops writes, or they have stopped."),
         [Ailment.AlarmRaised] = (Critical, "The alarm NOSPACE or CORRUPT is raised."),
         [Ailment.MemberStalled] = (Critical, "A part of a member has work and makes no progress, usually because its disk hangs."),
         [Ailment.MemberCannotCatchUp] = (Critical, "A member is behind, and the leader knows a reason why it does not get nearer."),
-        [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here although its peers reach it. "
+        [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here and it is not known to be down. "
             + "This is critical if no endpoint returns the list of members."),
         [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
         [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails."),
-        [Ailment.MemberDown] = (Warning, "A member does not answer."),
+        [Ailment.MemberDown] = (Warning, "A member does not answer, and the others do not hear from it."),
         [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
         [Ailment.MemberCatchingUp] = (Warning, "A member runs, and receives a snapshot or old entries of the log."),
         [Ailment.MemberBehind] = (Warning, $"A member has yet to apply more than {Count(Of("HealthChecks.EntriesBehindMax"))} entries that were committed one `--interval` ago."),
         [Ailment.PeerUrlUnreachable] = (Warning, "A member connects to others, which cannot connect to its peer URL."),
+        [Ailment.PeersDisconnected] = (Warning, "Two members have the same leader, but no connection to each other."),
+        [Ailment.DiskLow] = (Warning, $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "
+            + $"Or it is full within {Time(Of("DiskChecks.Horizon"))}, if `--interval` is at least {Time(Of("DiskChecks.TrendMin"))}. "
+            + $"This is critical below {(double)Of("DiskChecks.FreeBytesLeast") / 1e6} MB."),
         [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
         [Ailment.KeyMemoryLow] = (Critical, $"The keys use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
         [Ailment.SpaceRunsOut] = (Warning, $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."),
@@ -38,6 +45,8 @@ internal static class FindingsPage
         [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
         [Ailment.ClientMemoryLow] = (Warning, $"Connections and calls use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
         [Ailment.FileDescriptorsLow] = (Warning, $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."),
+        [Ailment.LeaderChangesOften] = (Warning, $"Since a member's start, the leader has changed at least {Count(Of("SpeedChecks.LeaderChangesMax"))} times in every "
+            + $"{Time(Of("SpeedChecks.LeaderChangesTime"))}, on average."),
         [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("LogSyncs")}."),
         [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("StoreWrites")}."),
         [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("Links")}."),
@@ -56,6 +65,7 @@ internal static class FindingsPage
         page.Heading("# Findings of kvctl doctor");
         page.Line("[`kvctl doctor`](kvctl.md#doctor) reports these findings, the worst first. Where [an alert](alerts.md) exists, the finding has its name.");
         page.Line("The exit code is 2 after a critical finding, 1 after a warning, and otherwise 0. `--ignore` takes the names of findings to leave out.");
+        page.Line("No write waits for a learner. So a learner that has no leader, is stalled, cannot catch up or has a full disk gets only a warning.");
         page.Table(["Finding", "Severity", "When"], Ailment.All.Select(static ailment =>
             (string[])[MarkdownPage.Code(ailment.Name), _rows[ailment].Severity, $"{_rows[ailment].When} [What to do](../{ailment.Page})."]));
         return page.MadeFrom("Ailment.cs, the checks beside it, and FindingsPage.cs");

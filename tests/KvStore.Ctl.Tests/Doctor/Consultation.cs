@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using KvStore.Client;
 using KvStore.Testing;
 
@@ -7,8 +8,8 @@ namespace KvStore.Ctl.Tests;
 /// <summary>One run of `kvctl doctor -w json`, as a script sees it.</summary>
 internal sealed record Consultation(int ExitCode, string Output)
 {
-    /// <summary>A busy machine is slow, and tests run at loopback addresses. Tests of these findings ask for them.</summary>
-    public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow", Open = "NoTls,NoAuthentication";
+    /// <summary>A test's machine may be slow and full, and tests run at loopback addresses. Tests of these findings ask for them.</summary>
+    public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine, Machine = "LeaderChangesOften,DiskLow", Open = "NoTls,NoAuthentication";
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
@@ -24,6 +25,32 @@ internal sealed record Consultation(int ExitCode, string Output)
 
     public string TextOf(string name) =>
         string.Join(' ', Findings.Where(finding => finding.GetProperty("name").GetString() == name).Select(static finding => finding.GetProperty("text").GetString()));
+
+    public string AdviceOf(string name) => Findings.First(finding => finding.GetProperty("name").GetString() == name).GetProperty("advice").GetString()!;
+
+    /// <summary>Runs the advice's kvctl commands that begin with these words, in its order. Returns the output of the last.</summary>
+    public async Task<string> FollowAsync(string name, string endpoints, string beginning, params (string Placeholder, object Value)[] values)
+    {
+        var (commands, output) = (Regex.Matches(AdviceOf(name), $"`kvctl ((?:{beginning})[^`]*)`"), "");
+        commands.Should().NotBeEmpty(AdviceOf(name));
+        using var limit = new CancellationTokenSource(Patience);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
+        foreach (Match command in commands)
+        {
+            string[] words = [.. command.Groups[1].Value.Split(' ').Select(word => $"{values.FirstOrDefault(value => value.Placeholder == word).Value ?? word}")];
+            CtlRun run;
+            // A cluster refuses changes of members for some seconds after one has connected.
+            while (await (run = new CtlRun()).RunAtAsync(endpoints, words) != 0)
+            {
+                run.Errors.Should().Contain("unhealthy cluster", command.Value);
+                await poll.WaitForNextTickAsync(limit.Token);
+            }
+
+            output = run.Output;
+        }
+
+        return output;
+    }
 
     public static KvClient ClientOf(ServerProcess member) =>
         new(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1), ConnectTimeout = TimeSpan.FromMinutes(1) });

@@ -98,7 +98,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     {
         var fragmented = Sound(1);
         fragmented.Status!.DbSize = 900_000_000;
-        Judge(fragmented).Findings.Should().ContainSingle().Which.Advice.Should().Be("Run `kvctl defrag` on one member at a time: that frees 400 MB.");
+        Judge(fragmented).Findings.Should().ContainSingle().Which.Advice.Should().Be("Run `kvctl defrag --cluster`, which takes one member at a time: that frees 400 MB.");
     }
 
     [Theory]
@@ -152,7 +152,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(0.5, "raise --quota-backend-bytes")]
+    [InlineData(0.5, "with --quota-backend-bytes=BYTES")]
     [InlineData(1.01, "more memory")]
     [InlineData(null, "more memory")]
     public void AlarmNoSpace_HasTheAdviceForItsCause(double? keysRatio, string expected)
@@ -169,9 +169,46 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(2, false)]
     public void MemberDown_IsToBeReplaced_OnlyIfAMajorityCanDoThat(int down, bool hasMajority)
     {
-        var found = JudgeListed([.. Enumerable.Range(1, 3).Select(id => Listed((ulong)id, isUp: id > down))]);
-        AdviceOf(found, "MemberDown").Contains("--replace", StringComparison.Ordinal).Should().Be(hasMajority);
+        var found = JudgeListed([.. Enumerable.Range(1, 3).Select(id => Listed((ulong)id, isUp: id > down))
+            .Select(listed => hasMajority || listed.Reading is null ? listed : listed with { Reading = listed.Reading with { ReadFailure = new IOException() } })]);
+        AdviceOf(found, "MemberDown").Contains("member remove", StringComparison.Ordinal).Should().Be(hasMajority);
         AdviceOf(found, "QuorumAtRisk").Contains("#a-majority-is-lost", StringComparison.Ordinal).Should().Be(!hasMajority);
+    }
+
+    [Theory]
+    [InlineData("https://db-kvstore-0.db-kvstore-peers.prod.svc:2380", "/certs/tls.crt", "m1", "`STATEFULSET=db-kvstore bash kvstore/members.sh rejoin m1`")]
+    [InlineData("https://10.0.0.1:2380", "/etc/kvstore/certs/m2.crt", "m1", "`kvctl cluster add NEW=HOST --replace m1`")]
+    [InlineData("https://10.0.0.1:2380", "/pki/peer.crt", "m1", "`kvctl member remove 1` and `kvctl member add m1 --peer-urls https://10.0.0.1:2380`")]
+    [InlineData("https://a$(b):2380", "/pki/peer.crt", "m1; reboot", "`kvctl member add NAME --peer-urls URLS`")]
+    public void MemberDown_HasTheCommandsOfItsInstallation(string peerUrl, string certificate, string name, string expected)
+    {
+        var down = new ExaminedMember(new Member { ID = 1, Name = name, ClientURLs = { "https://127.0.0.1:1" }, PeerURLs = { peerUrl } }, Reading: null);
+        var witness = Sound(2) with { Metrics = new MetricsPage($"{SecurityChecks.Expirations}{{file=\"{certificate}\"}} 9e9\n{_page}") };
+        AdviceOf(JudgeListed(down, Listed(2, isUp: true) with { Reading = witness }, Listed(3, isUp: true)), "MemberDown").Should().Contain(expected);
+    }
+
+    [Theory]
+    [InlineData(20e9, 3e9, 3e9, 60, "")]
+    [InlineData(20e9, 2.9e9, 2.9e9, 60, "Warning DiskLow")]
+    [InlineData(20e9, 1e8, 1e8, 60, "Critical DiskLow")]
+    [InlineData(1e12, 11e9, 11e9, 60, "")]
+    [InlineData(1e12, 11.1e9, 11e9, 60, "Warning DiskLow")]
+    [InlineData(1e12, 11.1e9, 11e9, 1, "")]
+    public void Disk_ThatIsNearlyFullOrFills_IsAFinding(double size, double freeBefore, double free, int seconds, string expected)
+    {
+        MemberReading With(double bytes) => Sound(1) with { Metrics = Page((DiskChecks.FreeBytes, bytes), ("kvstore_disk_size_bytes", size)) };
+        Found(With(free) with { Earlier = With(freeBefore), Watched = TimeSpan.FromSeconds(seconds) }).Should().Be(expected);
+    }
+
+    [Fact]
+    public void Learner_WithoutALeader_IsOnlyAWarning_AndIsCountedApart()
+    {
+        var learner = Listed(4, isUp: true);
+        (learner.Member.IsLearner, learner.Reading!.Status!.IsLearner, learner.Reading.Status.Leader) = (true, true, 0);
+        JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), Listed(3, isUp: true), learner).Lines().Should().SatisfyRespectively(
+            static finding => finding.Should().StartWith("WARNING   NoLeader: m4 (learner): "),
+            static advice => advice.Should().Contain("Manual: "),
+            static last => last.Should().StartWith("1 finding: 4 members (3 voters and 1 learner), "));
     }
 
     [Fact]

@@ -25,6 +25,7 @@ public sealed class DoctorClusterTests : IDisposable
         string[] tls = ["--cacert", _folder.Combine("ca.crt")], root = [.. tls, "--user=root:secret"];
         var open = await UntilAsync(["NoAuthentication"], endpoint, Slow, tls);
         (open.ExitCode, open.Status).Should().Be((0, "notice"));
+        open.AdviceOf("NoAuthentication").Should().ContainAll("`kvctl user add root`", "`kvctl auth enable`");
         await SucceedAsync(endpoint, [.. tls, "user", "add", "root:secret"]);
         await SucceedAsync(endpoint, [.. tls, "auth", "enable"]);
 
@@ -83,7 +84,7 @@ public sealed class DoctorClusterTests : IDisposable
         (expiring.ExitCode, expiring.Status).Should().Be((1, "warning"));
         expiring.TextOf("CertificateExpires").Should().ContainAll("m1, m2, m3: the certificate of the client port expires in 10 days.", "member.crt expires in 10 days.");
         (await SucceedAsync(endpoint, [.. tls, "doctor", "--ignore", Ignored])).Should().MatchRegex(
-            @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit of m1, m2, m3 .*; peer and CA certificates .*\.\n$");
+            @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit and free disk space of m1, m2, m3 .*; peer and CA certificates .*\.\n$");
         members.Should().NotContain(static member => member.Process.Errors.Contains("rejected connection on client"));
 
         await members[2].KillAsync();
@@ -111,11 +112,16 @@ public sealed class DoctorClusterTests : IDisposable
         hidden.TextOf("NoTls").Should().Be("m1, m2: clients and peers connect without TLS, at loopback addresses.");
 
         var both = $"{plain[0].Endpoint},{plain[1].Endpoint}";
-        var slow = await UntilAsync(["PeersSlow", "EvenVoters"], both, Open + ",LogSyncSlow,StoreWriteSlow", "--interval=2s");
+        var slow = await UntilAsync(["PeersSlow", "EvenVoters"], both, $"{Open},{Machine},LogSyncSlow,StoreWriteSlow", "--interval=2s");
         slow.TextOf("PeersSlow").Should().MatchRegex(@"m\d: \d+ of \d+ round trips to m\d .* took longer than \d+ ms\.");
 
         await SucceedAsync(plain[0].Endpoint, "member", "add", "m3", "--learner", $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        await UntilAsync(["MemberNotStarted", "EvenVoters"], both, $"{Open},{Slow}");
+        var unstarted = await UntilAsync(["MemberNotStarted", "EvenVoters"], both, $"{Open},{Slow}");
+        await unstarted.FollowAsync("MemberNotStarted", both, "member remove");
+        var even = await UntilAsync(["EvenVoters"], both, $"{Open},{Slow}");
+        using var client = ClientOf(plain[1]);
+        await even.FollowAsync("EvenVoters", plain[0].Endpoint, "member remove", ("ID", $"{(await client.Maintenance.StatusAsync()).Header.MemberId:x}"));
+        await UntilAsync([], plain[0].Endpoint, $"{Open},{Slow}");
     }
 
     /// <summary>With the longest election timeout, the members keep their leader while their links are frozen.</summary>
@@ -137,7 +143,7 @@ public sealed class DoctorClusterTests : IDisposable
         Set(LinkFault.Freezes);
         await Task.WhenAll(Enumerable.Range(0, 1100).Select(n => client.Kv.PutAsync($"key{n}", "")));
         var behind = await UntilAsync(["MemberBehind"], endpoint, Ignored, "--command-timeout=2s");
-        behind.TextOf("MemberBehind").Should().MatchRegex(@"^m2: 1,10\d committed entries are not applied yet\.$");
+        behind.TextOf("MemberBehind").Should().MatchRegex(@"^m2 \(learner\): 1,10\d committed entries are not applied yet\.$");
         Set(LinkFault.None);
         await UntilAsync([], endpoint, Ignored);
 

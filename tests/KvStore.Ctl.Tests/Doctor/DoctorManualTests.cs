@@ -43,9 +43,9 @@ public sealed class DoctorManualTests
     public async Task Flags_OfTheAdvice_AreThoseOfKvctlOrTheServer()
     {
         var help = (await ChildProcess.RunAsync(Checkout.Server, ["--help"])).Output;
-        Regex.Matches(Checks, @"ETCD_(\w+)=").Select(static variable => variable.Groups[1].Value.ToLowerInvariant().Replace('_', '-'))
+        Regex.Matches(Checks, @"Set\(""--([a-z-]+)").Select(static setting => setting.Groups[1].Value)
             .Should().NotBeEmpty().And.OnlyContain(flag => help.Contains($"  --{flag} "));
-        Regex.Matches(Regex.Replace(Checks, "`kvctl [^`]+`", ""), "--[a-z-]+").Select(static flag => flag.Value)
+        Regex.Matches(Regex.Replace(Checks, "`kvctl [^`]+`|(?m)///.*", ""), "--[a-z-]+").Select(static flag => flag.Value)
             .Except(GlobalFlags.All.Select(static flag => flag.Name)).Should().NotBeEmpty().And.OnlyContain(flag => help.Contains($"  {flag} "));
     }
 

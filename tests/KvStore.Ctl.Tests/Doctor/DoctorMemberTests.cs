@@ -55,9 +55,8 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         full.TextOf("AlarmRaised").Should().Be("single: the alarm NOSPACE is raised, so the cluster refuses writes.");
 
         var revision = (await client.Maintenance.StatusAsync()).Header.Revision;
-        await client.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true });
-        await client.Maintenance.DefragmentAsync();
-        await client.Maintenance.DisarmAsync((await client.Maintenance.AlarmsAsync()).Alarms[0]);
+        full.AdviceOf("AlarmRaised").Should().NotContain("member configure");
+        await full.FollowAsync("AlarmRaised", member.Endpoint, "compaction|defrag|alarm", ("REVISION", revision));
         await UntilAsync([], member.Endpoint, Usual);
     }
 
@@ -103,7 +102,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             await put;
         }
 
-        var slow = await UntilAsync(["ArchiveBehind", "LogSyncSlow"], member.Endpoint, Open + ",StoreWriteSlow");
+        var slow = await UntilAsync(["ArchiveBehind", "LogSyncSlow"], member.Endpoint, $"{Open},{Machine},StoreWriteSlow");
         slow.TextOf("LogSyncSlow").Should().MatchRegex(@"^single: \d+ of \d+ syncs of the log since the member's start took longer than \d+ ms\.$");
         slow.TextOf("ArchiveBehind").Should().MatchRegex(@"^single: the archive lacks the changes of the last \d+ seconds \(.+\)\.$");
 

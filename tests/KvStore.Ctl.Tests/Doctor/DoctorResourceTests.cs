@@ -88,7 +88,7 @@ public sealed class DoctorResourceTests : IDisposable
             await UntilStatusAsync(client, static status => status.Errors.Count == 0);
         }
 
-        var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, Open + ",LogSyncSlow");
+        var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, $"{Open},{Machine},LogSyncSlow");
         slow.TextOf("StoreWriteSlow").Should().MatchRegex(@"^single: \d+ of \d+ writes to the store since the member's start took longer than 256 ms\.$");
     }
 

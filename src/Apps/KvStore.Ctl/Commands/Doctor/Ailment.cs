@@ -4,6 +4,8 @@ namespace KvStore.Ctl;
 /// <param name="Name">For the output and `--ignore`.</param>
 internal sealed record Ailment(string Name)
 {
+    public static readonly Ailment ClusterSplit = new(nameof(ClusterSplit));
+    public static readonly Ailment MembersDiffer = new(nameof(MembersDiffer));
     public static readonly Ailment NoLeader = new(nameof(NoLeader));
     public static readonly Ailment QuorumAtRisk = new(nameof(QuorumAtRisk));
     public static readonly Ailment AlarmRaised = new(nameof(AlarmRaised));
@@ -17,6 +19,8 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment MemberCatchingUp = new(nameof(MemberCatchingUp));
     public static readonly Ailment MemberBehind = new(nameof(MemberBehind));
     public static readonly Ailment PeerUrlUnreachable = new(nameof(PeerUrlUnreachable));
+    public static readonly Ailment PeersDisconnected = new(nameof(PeersDisconnected));
+    public static readonly Ailment DiskLow = new(nameof(DiskLow));
     public static readonly Ailment SpaceLow = new(nameof(SpaceLow));
     public static readonly Ailment KeyMemoryLow = new(nameof(KeyMemoryLow));
     public static readonly Ailment SpaceRunsOut = new(nameof(SpaceRunsOut));
@@ -26,6 +30,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment AuditTrailBehind = new(nameof(AuditTrailBehind));
     public static readonly Ailment ClientMemoryLow = new(nameof(ClientMemoryLow));
     public static readonly Ailment FileDescriptorsLow = new(nameof(FileDescriptorsLow));
+    public static readonly Ailment LeaderChangesOften = new(nameof(LeaderChangesOften));
     public static readonly Ailment LogSyncSlow = new(nameof(LogSyncSlow));
     public static readonly Ailment StoreWriteSlow = new(nameof(StoreWriteSlow));
     public static readonly Ailment PeersSlow = new(nameof(PeersSlow));
@@ -38,10 +43,10 @@ internal sealed record Ailment(string Name)
     /// <summary>The order of findings with the same severity.</summary>
     public static readonly Ailment[] All =
     [
-        NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick, MemberDown, MemberNotStarted,
-        MemberCatchingUp, MemberBehind, PeerUrlUnreachable,
-        SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
-        FileDescriptorsLow, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases, NoTls, NoAuthentication,
+        ClusterSplit, MembersDiffer, NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick,
+        MemberDown, MemberNotStarted, MemberCatchingUp, MemberBehind, PeerUrlUnreachable, PeersDisconnected,
+        DiskLow, SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
+        FileDescriptorsLow, LeaderChangesOften, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases, NoTls, NoAuthentication,
     ];
 
     /// <summary>Where the manual says more, relative to docs/.</summary>

@@ -8,35 +8,45 @@ internal static class Doctor
 
     /// <summary>Only reads, with clients of its own. A cluster that is down or refuses is a finding, not an exception. Any thread.</summary>
     public static async Task<Diagnosis> ExamineAsync(Invocation call, CancellationToken stopping) =>
-        Judge(await Examination.RunAsync(call, IntervalDefault, stopping).ConfigureAwait(false), ignored: []);
+        Judge(await Examination.RunAsync(call, IntervalDefault, Hashing.Never, stopping).ConfigureAwait(false), ignored: []);
 
     public static Diagnosis Judge(ExaminedCluster cluster, IReadOnlyCollection<Ailment> ignored)
     {
         Symptom[] symptoms =
         [
-            .. MembershipChecks.Of(cluster), .. PeerUrlChecks.Of(cluster), .. HealthChecks.Of(cluster), .. SpaceChecks.Of(cluster), .. SpeedChecks.Of(cluster),
-            .. SecurityChecks.Of(cluster),
+            .. AgreementChecks.Of(cluster), .. MembershipChecks.Of(cluster), .. PeerUrlChecks.Of(cluster), .. HealthChecks.Of(cluster),
+            .. DiskChecks.Of(cluster), .. SpaceChecks.Of(cluster), .. SpeedChecks.Of(cluster), .. SecurityChecks.Of(cluster),
         ];
         var findings = symptoms.Where(symptom => !ignored.Contains(symptom.Ailment))
+            .Select(symptom => StopsOnlyItsMember(symptom.Ailment) && cluster.IsLearner(symptom.Member) ? symptom with { Severity = Severity.Warning } : symptom)
             .OrderByDescending(static symptom => symptom.Severity).ThenBy(static symptom => Array.IndexOf(Ailment.All, symptom.Ailment))
             .GroupBy(static symptom => symptom with { Member = null }, static symptom => symptom.Member)
-            .Select(static alike => FindingOf(alike.Key, [.. alike.OfType<string>().Distinct()]));
+            .Select(alike => FindingOf(cluster, alike.Key, [.. alike.OfType<string>().Distinct()]));
         return new Diagnosis(Summary(cluster), [.. findings], [.. Unchecked(cluster)]);
     }
 
-    private static Finding FindingOf(Symptom symptom, string[] members) =>
-        new(symptom.Severity, symptom.Ailment.Name, (members.Length > 0 ? string.Join(", ", members) + ": " : "") + symptom.Text, symptom.Advice, symptom.Ailment.Page)
+    /// <summary>No write waits for a learner, so these are only warnings there.</summary>
+    private static bool StopsOnlyItsMember(Ailment ailment) =>
+        ailment == Ailment.NoLeader || ailment == Ailment.MemberStalled || ailment == Ailment.MemberCannotCatchUp || ailment == Ailment.DiskLow;
+
+    private static Finding FindingOf(ExaminedCluster cluster, Symptom symptom, string[] members)
+    {
+        var names = string.Join(", ", members.Select(name => cluster.IsLearner(name) ? name + " (learner)" : name));
+        return new(symptom.Severity, symptom.Ailment.Name, (members.Length > 0 ? names + ": " : "") + symptom.Text, symptom.Advice, symptom.Ailment.Page)
         {
             Members = members,
         };
+    }
 
     private static string Summary(ExaminedCluster cluster)
     {
         var leader = cluster.Readings.Select(static reading => reading.Status).Where(static status => status is { Leader: not 0 }).MaxBy(static status => status!.RaftTerm);
         var fullest = cluster.Readings.Where(static reading => reading.SizeBytes is not null).MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
+        static string Counted(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
+        var (all, learners) = (cluster.Members.Count, cluster.Members.Count(static member => member.Member.IsLearner));
         string?[] parts =
         [
-            cluster.Members.Count switch { 0 => "members unknown", 1 => "1 member", var count => $"{count} members" },
+            all == 0 ? "members unknown" : Counted(all, "member") + (learners > 0 ? $" ({Counted(all - learners, "voter")} and {Counted(learners, "learner")})" : ""),
             string.Join(" and ", cluster.Readings.Select(static reading => reading.Release).OfType<string>().Distinct()),
             leader is null ? null : $"leader {cluster.NameOf(leader.Leader)}",
             fullest is null ? null : SpaceChecks.Use(fullest),
@@ -62,7 +72,13 @@ internal static class Doctor
         if (reading.Metrics is null)
             yield return ("disks, links, memory and compaction", $"no metrics: {MemberReading.Words(reading.MetricsFailure)}");
         else if (reading.Metrics.Value(HealthChecks.KeysRatio) is null)
-            yield return ("the memory limit", "not in the metrics");
+            yield return ("the memory limit and free disk space", "not in the metrics");
+        else if (reading.Metrics.Value(DiskChecks.FreeBytes) is null)
+            yield return ("free disk space", "not in the metrics");
+        if (reading.MayNotRead)
+            yield return ("the revision under writes", "this user may not read the key health");
+        if (reading.WhyNoHash is { } why)
+            yield return ("the hash of the keys", why);
         if (reading.Name.IsTls && reading.Metrics?.All(SecurityChecks.Expirations).Any() != true)
             yield return reading.Tls is null ? ("certificates", "the handshake failed") : ("peer and CA certificates", "not in the metrics");
     }

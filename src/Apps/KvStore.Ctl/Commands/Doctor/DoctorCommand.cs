@@ -10,6 +10,7 @@ internal static class DoctorCommand
     {
         Flags = () =>
         [
+            Flag.Boolean("--hash", "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"),
             Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication"),
             Flag.Duration("--interval", GoNumbers.Duration(Doctor.IntervalDefault), "time over which the growth of the data is measured"),
         ],
@@ -27,7 +28,8 @@ internal static class DoctorCommand
         if (interval.TotalSeconds is < 0.1 or > 3600)
             throw new CtlException(ExitCode.BadArguments, "--interval must be 100ms to 1h");
 
-        var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, call.Stopping).ConfigureAwait(false), ignored);
+        var hashing = call.Line.GetValue<bool>("--hash") ? Hashing.Always : Hashing.SmallStores;
+        var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, hashing, call.Stopping).ConfigureAwait(false), ignored);
         call.Output.Write(format == "json" ? JsonOf(diagnosis) + "\n" : GoText.Of(string.Concat(diagnosis.Lines().Select(static line => line + "\n"))));
         if (diagnosis.Worst > Severity.Notice)
             throw new CtlException(diagnosis.Worst == Severity.Critical ? ExitCode.BadConnection : ExitCode.Error, "");

@@ -7,22 +7,25 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// Reads a cluster in three rounds: the given endpoints, the members that those have not shown in full, and after an interval all of them again.
-/// A round asks its addresses at once, so frozen members cost one call timeout for each round at most.
+/// A round asks its addresses at once, so frozen members cost one call timeout for each round at most. Then the servers are compared.
 /// </summary>
 internal sealed class Examination(Invocation call) : IDisposable
 {
+    /// <summary>Servers that disagree are asked again for this long. It is enough for an election, or a change of the members.</summary>
+    private static readonly TimeSpan SettlingMax = TimeSpan.FromSeconds(3);
+
     private readonly List<MemberVisit> _visits = [];
 
     /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
-    public static async Task<ExaminedCluster> RunAsync(Invocation call, TimeSpan interval, CancellationToken stopping)
+    public static async Task<ExaminedCluster> RunAsync(Invocation call, TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
         using var examination = new Examination(call);
-        return await examination.ReadAsync(interval, stopping).ConfigureAwait(false);
+        return await examination.ReadAsync(interval, hashing, stopping).ConfigureAwait(false);
     }
 
     public void Dispose() => _visits.ForEach(static visit => visit.Dispose());
 
-    private async Task<ExaminedCluster> ReadAsync(TimeSpan interval, CancellationToken stopping)
+    private async Task<ExaminedCluster> ReadAsync(TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
         var given = await VisitAsync(call.ClientOptions.Endpoints, stopping).ConfigureAwait(false);
         var members = MembersOf(given.Select(static visit => visit.Reading));
@@ -31,14 +34,33 @@ internal sealed class Examination(Invocation call) : IDisposable
 
         var clusterId = given.Find(visit => ReferenceEquals(visit.Reading.Members, members))?.Reading.Status?.Header.ClusterId;
         var chosen = members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => (Member: member, Visit: BestVisit(member, clusterId))).ToList();
-        var strays = given.Where(visit => !members.Any(member => IsAdvertised(visit, member) || IsOf(visit.Reading, member, clusterId)));
-        var watched = members.Count > 0 ? chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Distinct() : given;
+        var strays = given.FindAll(visit => !chosen.Exists(pair => pair.Visit == visit || IsOf(visit.Reading, pair.Member, clusterId)
+            || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))));
+        var watched = chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Union(given).ToList();
         await Task.WhenAll(watched.Select(visit => visit.WatchAsync(interval, stopping))).ConfigureAwait(false);
-        stopping.ThrowIfCancellationRequested();
-        var examined = chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading) { IsForeign = IsForeign(pair.Visit?.Reading, clusterId) });
-        return new ExaminedCluster(call.Environment.Time.GetUtcNow(), [.. examined], [.. strays.Select(static visit => visit.Reading)])
+
+        for (var began = call.Environment.Time.GetTimestamp(); AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < SettlingMax;)
         {
-            OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)],
+            await Task.WhenAll(Compared().Select(visit => visit.AskAsync(stopping))).ConfigureAwait(false);
+            await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(SettlingMax / 4, stopping))).ConfigureAwait(false);
+        }
+
+        await CrossExamination.ReadInTurnAsync(Compared(), stopping).ConfigureAwait(false);
+        await CrossExamination.HashAsync(Compared(), hashing, stopping).ConfigureAwait(false);
+        stopping.ThrowIfCancellationRequested();
+        return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
+
+        List<MemberVisit> Compared() => watched.FindAll(visit => visit.Reading.Status is { } status && status.Header.ClusterId == clusterId);
+
+        ExaminedCluster Facts() => new(
+            call.Environment.Time.GetUtcNow(),
+            [.. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
+            {
+                IsForeign = IsForeign(pair.Visit?.Reading, clusterId), IsGiven = given.Contains(pair.Visit!),
+            })],
+            [.. strays.Select(static visit => visit.Reading)])
+        {
+            Compared = [.. Compared().Select(static visit => visit.Reading)],
         };
     }
 

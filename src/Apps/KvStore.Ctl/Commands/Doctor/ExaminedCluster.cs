@@ -13,6 +13,11 @@ internal sealed record ExaminedCluster(DateTimeOffset Now, IReadOnlyList<Examine
     /// <summary>The files of `--cert` and `--cacert`, and when they expire.</summary>
     public IReadOnlyList<(string File, DateTimeOffset Expires)> OwnCertificates { get; init; } = [];
 
+    /// <summary>One for each address at which a server of this cluster has given its status. Several may have the same member ID.</summary>
+    public IReadOnlyList<MemberReading> Compared { get; init; } = [];
+
+    public Prescriptions Advice => new(this);
+
     /// <summary>One for each member that has answered. Without a list of members, those of the given endpoints.</summary>
     public IEnumerable<MemberReading> Readings => Members.Count > 0
         ? Members.Where(static member => member.HasAnswered).Select(static member => member.Reading!)
@@ -26,6 +31,9 @@ internal sealed record ExaminedCluster(DateTimeOffset Now, IReadOnlyList<Examine
     public bool IsNamedBy(string metric, string label, ulong id) =>
         Readings.SelectMany(reading => reading.Metrics?.All(metric) ?? []).Any(sample => sample.Value > 0 && sample.Id(label) == id);
 
+    public bool IsLearner(string? name) => Members.Where(member => NameOf(member.Member.ID) == name).ToList() is [_, ..] named
+        && named.TrueForAll(static member => member.Member.IsLearner);
+
     public string NameOf(MemberReading reading) => Members.Count > 0 && reading.Id is { } id ? NameOf(id) : reading.Name.Text;
 
     /// <summary>A member has no name before its first start.</summary>
@@ -37,6 +45,9 @@ internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
 {
     /// <summary>The answer is from another cluster. A member that was founded alone by mistake has the right member ID there.</summary>
     public bool IsForeign { get; init; }
+
+    /// <summary>The reading is that of one of --endpoints.</summary>
+    public bool IsGiven { get; init; }
 
     public bool HasAnswered => Reading?.Id == Member.ID && !IsForeign;
 }

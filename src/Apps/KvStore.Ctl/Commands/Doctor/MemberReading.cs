@@ -32,15 +32,42 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>Whether authentication is on.</summary>
     public bool? HasUsers { get; init; }
 
+    public ulong? AuthRevision { get; init; }
+
+    /// <summary>The revision of users and roles was another one when this address was asked before.</summary>
+    public bool AreUsersChanging { get; init; }
+
+    /// <summary>Two statuses in a row had the same entry and revision, and nothing was left to apply.</summary>
+    public bool IsAtRest { get; init; }
+
+    /// <summary>A linearizable read showed a lower revision than one before it at any server.</summary>
+    public bool HasReadStale { get; init; }
+
+    /// <summary>Reads are refused for this user, so they show no revision.</summary>
+    public bool MayNotRead { get; init; }
+
+    /// <summary>All hashes of one examination are of the same revision and compaction.</summary>
+    public HashKVResponse? Hash { get; init; }
+
+    public string? WhyNoHash { get; init; }
+
     public SeenHandshake? Tls { get; init; }
 
     /// <summary>The same process, one interval before.</summary>
     public MemberReading? Earlier { get; init; }
 
+    /// <summary>The time since <see cref="Earlier"/>, at least.</summary>
+    public TimeSpan Watched { get; init; }
+
     /// <summary>In bytes per second. Zero unless the data grew in both halves of the interval, so that one large write is no trend.</summary>
     public double Growth { get; init; }
 
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
+
+    /// <summary>A majority has confirmed a linearizable read. Servers ask it before they look at the user's permissions.</summary>
+    public bool HasRead => Status is { IsLearner: false } && ReadFailure is null;
+
+    public bool IsEtcd => Release?.StartsWith("etcd", StringComparison.Ordinal) == true;
 
     public double? SizeBytes => Status?.DbSize ?? Metrics?.Value("etcd_mvcc_db_total_size_in_bytes");
 

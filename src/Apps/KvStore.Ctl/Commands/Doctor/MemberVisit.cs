@@ -8,13 +8,16 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks one address everything at once, and later what has changed. Each of the two ends at about the call timeout, and keeps its failures
+/// Asks one address everything at once, and later what has changed. Each step ends at about the call timeout, and keeps its failures
 /// in the reading. One caller at a time.
 /// </summary>
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>Lets a call reach its own time limit first, because that error names the cause.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(1);
+
+    /// <summary>Enough to hash the largest store on a slow disk.</summary>
+    private static readonly TimeSpan HashTimeMax = TimeSpan.FromHours(1);
 
     private static readonly RangeRequest AnyRead = new() { Key = ByteString.CopyFromUtf8("health"), CountOnly = true };
 
@@ -41,7 +44,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         stopping.ThrowIfCancellationRequested();
         var (answer, list) = (await status.ConfigureAwait(false), await members.ConfigureAwait(false));
         var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
-        Reading = Reading with
+        var users = await auth.ConfigureAwait(false);
+        Reading = new MemberReading(Reading.Name)
         {
             Status = answer.Value,
             StatusFailure = isStopped ? new IOException(Refusal(metricsFailure), metricsFailure) : answer.Failure,
@@ -51,7 +55,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             MembersFailure = list.Failure,
             ReadFailure = (await read.ConfigureAwait(false)).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
             // Before 3.7, etcd tells only root whether authentication is on.
-            HasUsers = await auth.ConfigureAwait(false) switch { ({ } known, _) => known.Enabled, (_, var refused) => IsAboutUsers(refused) ? true : null },
+            HasUsers = users.Value?.Enabled ?? (IsAboutUsers(users.Failure) ? true : null),
+            AuthRevision = users.Value?.AuthRevision,
+            AreUsersChanging = Reading.AuthRevision is { } before && before != users.Value?.AuthRevision,
             Tls = await handshake.ConfigureAwait(false),
         };
     }
@@ -70,17 +76,41 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             if ((await TryAsync(StatusAsync(limit.Token)).ConfigureAwait(false)).Value is not { } status || status.Header.MemberId != first.Header.MemberId)
                 return;
             growths.Add((status.DbSizeInUse - before.DbSizeInUse) / time.GetElapsedTime(started).TotalSeconds);
+            var isAtRest = (before.RaftAppliedIndex, before.Header.Revision) == (status.RaftIndex, status.Header.Revision) && status.RaftAppliedIndex == status.RaftIndex;
             (before, started) = (status, time.GetTimestamp());
-            Reading = Reading with { Status = status, Earlier = earlier };
+            Reading = Reading with { Status = status, Earlier = earlier, IsAtRest = isAtRest };
         }
 
         var page = earlier.Metrics is null ? null : (await TryAsync(MetricsAsync(limit.Token)).ConfigureAwait(false)).Value;
         Reading = Reading with
         {
             Metrics = page is not null && page.MemberId == earlier.Id && page.StartTime == earlier.Metrics!.StartTime ? page : earlier.Metrics,
+            Watched = interval,
             Growth = growths.Min() > 0 ? growths.Average() : 0,
         };
     }
+
+    /// <summary>The revision of a linearizable read, which must be at least <paramref name="seen"/>. Null if it fails.</summary>
+    public async Task<long?> ReadRevisionAsync(long seen, CancellationToken stopping)
+    {
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token)).ConfigureAwait(false);
+        Reading = Reading with { HasReadStale = Reading.HasReadStale || answer?.Header?.Revision < seen, MayNotRead = IsAboutUsers(failure) };
+        return answer?.Header?.Revision;
+    }
+
+    public async Task HashAsync(HashKVRequest request, bool isPatient, CancellationToken stopping)
+    {
+        using var patient = isPatient ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = HashTimeMax }) : null;
+        using var limit = Limited(isPatient ? HashTimeMax : TimeSpan.Zero, stopping);
+        var (hash, failure) = await TryAsync((patient ?? _client).Maintenance.HashKvAsync(request, limit.Token)).ConfigureAwait(false);
+        // Before 3.6, etcd does not say which revision it has hashed.
+        if (hash is { HashRevision: 0 })
+            hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
+        Reading = Reading with { Hash = hash, WhyNoHash = hash is not null ? null : IsAboutUsers(failure) ? "it needs the role root" : MemberReading.Words(failure) };
+    }
+
+    public void SkipHash(string? why) => Reading = Reading with { Hash = null, WhyNoHash = why };
 
     public void Dispose() => _client.Dispose();
 

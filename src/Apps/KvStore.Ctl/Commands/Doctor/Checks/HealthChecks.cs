@@ -11,8 +11,6 @@ internal static partial class HealthChecks
 {
     public const string KeysRatio = "kvstore_memory_keys_ratio";
 
-    private const string FreeKeyMemory = "Delete keys and run `kvctl compaction REVISION`, or give the member more memory.";
-
     private const double MemoryRatioMax = 0.85;
     private const double DescriptorsRatioMax = 0.8;
     private const int ArchiveLagSecondsMax = 30;
@@ -29,22 +27,34 @@ internal static partial class HealthChecks
     [
         .. OfAlarms(cluster),
         .. cluster.Readings.Select(reading => OfProgress(cluster, reading)).OfType<Symptom>(),
-        .. cluster.Readings.SelectMany(reading => OfResources(cluster.NameOf(reading), reading)),
+        .. cluster.Readings.SelectMany(reading => OfResources(cluster, reading)),
         .. OfArchive(cluster),
     ];
 
     private static IEnumerable<Symptom> OfAlarms(ExaminedCluster cluster) =>
         from alarm in Alarms(cluster)
         let name = alarm.Member == 0 ? null : cluster.NameOf(alarm.Member)
-        select alarm.Kind == "CORRUPT"
-            ? new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
-                "Remove the member that the alarm names (`kvctl cluster remove NAME`); if it names none, compare `kvctl endpoint hashkv --cluster`. Then run `kvctl alarm disarm`.")
-            : new Symptom(Ailment.AlarmRaised, Severity.Critical, name, $"the alarm {alarm.Kind} is raised, so the cluster refuses writes.",
-                $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`.");
+        select alarm.Kind switch
+        {
+            "CORRUPT" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
+                HowToEndCorruption(cluster, alarm.Member)),
+            "NOSPACE" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm NOSPACE is raised, so the cluster refuses writes.",
+                $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."),
+            _ => new Symptom(Ailment.AlarmRaised, Severity.Warning, name, "an alarm of an unknown kind is raised. It refuses nothing.", "Run `kvctl alarm disarm`."),
+        };
+
+    private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) => cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
+    {
+        { } named => $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
+        _ when id != 0 => "That member is gone, so run `kvctl alarm disarm`.",
+        _ => $"Compare the members with `kvctl doctor --hash`. If they agree, run `kvctl alarm disarm`. If no majority does, {cluster.Advice.Recover}",
+    };
+
+    private static string FreeKeyMemory(ExaminedCluster cluster) => $"Delete keys and run `kvctl compaction REVISION`, or {cluster.Advice.MoreMemory}";
 
     /// <summary>NOSPACE is also raised when the keys do not fit into memory, which no quota mends.</summary>
     private static string HowToMakeRoom(ExaminedCluster cluster) =>
-        cluster.Readings.Any(static reading => KeyMemory(reading) >= 1) ? FreeKeyMemory : SpaceChecks.MakeRoom;
+        cluster.Readings.Any(static reading => KeyMemory(reading) >= 1) ? FreeKeyMemory(cluster) : cluster.Advice.MakeRoom;
 
     /// <summary>The part of their memory that the keys use. Without metrics, the status tells only whether it is all.</summary>
     private static double KeyMemory(MemberReading reading) =>
@@ -95,8 +105,9 @@ internal static partial class HealthChecks
         : reading.Metrics?.All("kvstore_stalled_seconds").Where(static part => part.Value > 0)
             .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}").FirstOrDefault();
 
-    private static IEnumerable<Symptom> OfResources(string name, MemberReading reading)
+    private static IEnumerable<Symptom> OfResources(ExaminedCluster cluster, MemberReading reading)
     {
+        var name = cluster.NameOf(reading);
         double? Value(string metric) => reading.Metrics?.Value(metric);
         double Ratio(string used, string max) => Value(max) > 0 ? Value(used) / Value(max) ?? 0 : 0;
 
@@ -104,13 +115,13 @@ internal static partial class HealthChecks
         if (keys > MemoryRatioMax)
         {
             yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % the cluster refuses writes.",
-                FreeKeyMemory);
+                FreeKeyMemory(cluster));
         }
 
         if (Value("kvstore_memory_clients_ratio") is > MemoryRatioMax and { } clients)
         {
             yield return new(Ailment.ClientMemoryLow, Severity.Warning, name, $"clients use {Percent(clients)} of their memory; at 100 % calls are refused.",
-                "Find the clients with `kvctl top`, or give the member more memory.");
+                $"Find the clients with `kvctl top`, or {cluster.Advice.MoreMemory}");
         }
 
         var descriptors = Math.Max(Ratio("kvstore_client_connections", "kvstore_client_connections_max"), Ratio("process_open_fds", "process_max_fds"));
@@ -133,7 +144,7 @@ internal static partial class HealthChecks
             var archive = writer.Status.Archive;
             yield return new(Ailment.ArchiveBehind, severity, cluster.NameOf(writer),
                 $"the archive lacks the changes of the last {Time(archive.LagMs / 1000.0)}{(archive.Problem.Length > 0 ? $" ({archive.Problem})" : "")}.",
-                "Repair the archive's store, its credentials or the key file. Do not restart members meanwhile: they hold the waiting changes.");
+                "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl endpoint status` says for how long.");
         }
 
         foreach (var reading in archiving.Where(static reading => reading.Status!.Archive.Gaps > 0))

@@ -7,8 +7,7 @@ internal static class MembershipChecks
 {
     private const string CheckAccess = "Check that the member runs, and check --endpoints, --cacert, --cert, --key and --user.";
 
-    /// <summary>The second command is for clusters that have no folder of `cluster create`.</summary>
-    private const string Replace = "replace the member: `kvctl cluster add NEW=HOST --replace OLD`, or `kvctl member replace OLD PEER_URL`.";
+    private const string OtherData = "Correct --endpoints. If clients use this address, stop that server: they see other data there.";
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
     [
@@ -20,6 +19,12 @@ internal static class MembershipChecks
 
     private static Symptom OfStray(ExaminedCluster cluster, MemberReading stray)
     {
+        if (cluster.Members.Count == 0 && stray.Status is { IsLearner: true })
+        {
+            return new(Ailment.Unreachable, Severity.Warning, stray.Name.Text, "a learner does not list the members, so the others were not examined.",
+                "Add the address of a voting member to --endpoints.");
+        }
+
         if (cluster.Members.Count == 0)
         {
             var text = stray.Id is null ? $"no answer ({stray.Error})." : $"no list of the members ({MemberReading.Words(stray.StatusFailure ?? stray.MembersFailure)}).";
@@ -29,7 +34,7 @@ internal static class MembershipChecks
         return stray.Id is null
             ? new(Ailment.Unreachable, Severity.Warning, stray.Name.Text, $"no answer ({stray.Error}), and no member advertises this address.", CheckAccess)
             : new(Ailment.ForeignMember, Severity.Critical, stray.Name.Text, "the server at this address is not a member of the cluster of the other endpoints.",
-                "Correct --endpoints. If clients use this address, stop that server: they see other data there.");
+                OtherData);
     }
 
     /// <summary>Such a member opens its client ports only when it has caught up, and a new one has no name until then.</summary>
@@ -45,7 +50,7 @@ internal static class MembershipChecks
     private static Symptom OfAbsent(ExaminedCluster cluster, ExaminedMember absent)
     {
         var (member, name) = (absent.Member, cluster.NameOf(absent.Member.ID));
-        if (member.ClientURLs.Count == 0 && !IsDown(cluster, absent))
+        if (member.ClientURLs.Count == 0 && Presences.Of(cluster, absent) == Presence.Up)
         {
             return new(Ailment.MemberCatchingUp, Severity.Warning, name, "is connected to other members, but has not published its client URLs yet.",
                 "Wait: it does that when it has caught up. If this lasts, read the last lines of its log.");
@@ -54,7 +59,7 @@ internal static class MembershipChecks
         if (member.Name.Length == 0)
         {
             return new(Ailment.MemberNotStarted, Severity.Warning, name, $"added with the peer URLs {string.Join(',', member.PeerURLs)}, but never started.",
-                $"Start it (after `kvctl member install NAME.member`, if `kvctl cluster add` added it), or take it out with `kvctl member remove {member.ID:x}`.");
+                $"{cluster.Advice.StartNew}, or take it out with `kvctl member remove {member.ID:x}`.");
         }
 
         // A founding member has its name from the beginning, but publishes its client URLs only when it runs.
@@ -64,10 +69,10 @@ internal static class MembershipChecks
                 "Start it. If it runs or fails, read the last lines of its log; after a restore, check that it was restored, too.");
         }
 
-        if (absent.IsForeign && IsDown(cluster, absent))
+        if (absent.IsForeign && (absent.IsGiven || IsDown(cluster, absent)))
         {
             return new(Ailment.ForeignMember, Severity.Critical, name, $"a server of another cluster answers at {absent.Reading!.Name.Text}.",
-                $"Stop that server, because clients see other data there. Then {Replace}");
+                IsDown(cluster, absent) ? $"Stop that server, because clients see other data there. Then {cluster.Advice.Replace(member)}" : OtherData);
         }
 
         var text = absent.Reading switch
@@ -76,57 +81,50 @@ internal static class MembershipChecks
             { Id: not null } other => $"another server answers at {other.Name.Text}",
             var failed => $"no answer at {failed.Name.Text} ({failed.Error})",
         };
-        return IsDown(cluster, absent)
-            ? new(Ailment.MemberDown, Severity.Warning, name, text + ".", HowToBringBack(cluster, absent))
-            : new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
+        return Presences.Of(cluster, absent) switch
+        {
+            Presence.Down => new(Ailment.MemberDown, Severity.Warning, name, text + ".", HowToBringBack(cluster, absent)),
+            Presence.Up => new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
                 "A member that has just started opens its client ports when it is up to date. "
-                + "Otherwise check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints.");
+                + "Otherwise check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints."),
+            _ => new(Ailment.Unreachable, Severity.Warning, name, text + ", and the members that answer cannot tell whether it runs.",
+                "Add an address of it that works from here to --endpoints, or run doctor on its machine."),
+        };
     }
 
     private static string HowToBringBack(ExaminedCluster cluster, ExaminedMember down)
     {
         if (ConnectionFailure.Of(down.Reading?.StatusFailure)?.Cause is ConnectionCause.ServerCertificate or ConnectionCause.ClientCertificate)
-        {
-            return "It runs, but its certificate or its CA is wrong. If it has expired, run `kvctl cert renew`. "
-                + "On its machine, move /etc/kvstore/certs away, and run `kvctl member install NAME.member`.";
-        }
-
-        return "Read the last lines of its log, and start it." + (Voters(cluster) is var (_, up, majority) && up >= majority ? $" If its data is lost, {Replace}" : "");
+            return $"It runs, but its certificate or its CA is wrong. {cluster.Advice.MendCertificate}";
+        var (_, up, majority) = Presences.OfVoters(cluster);
+        return "Read the last lines of its log, and start it." + (up >= majority ? $" If its data is lost, {cluster.Advice.Replace(down.Member)}" : "");
     }
 
-    private static (int All, int Up, int Majority) Voters(ExaminedCluster cluster)
-    {
-        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).ToList();
-        return (voters.Count, voters.Count(voter => !IsDown(cluster, voter)), (voters.Count / 2) + 1);
-    }
-
-    /// <summary>
-    /// A member may be out of reach only from here, as behind a tunnel; its peers know. But they keep their connections to a frozen process for a
-    /// while, so silence always counts as down.
-    /// </summary>
-    private static bool IsDown(ExaminedCluster cluster, ExaminedMember member) =>
-        !member.HasAnswered
-        && (member.Reading is { IsSilent: true } || !cluster.IsNamedBy("etcd_network_active_peers", "Remote", member.Member.ID));
+    private static bool IsDown(ExaminedCluster cluster, ExaminedMember member) => Presences.Of(cluster, member) == Presence.Down;
 
     private static IEnumerable<Symptom> OfVoters(ExaminedCluster cluster)
     {
-        var (voters, up, majority) = Voters(cluster);
+        var (voters, up, majority) = Presences.OfVoters(cluster);
         if (up < voters && up <= majority)
         {
+            // A member that refuses connections is down. Silent ones may have been cut off together, from this machine and from those that answer.
+            var silent = cluster.Members.Count(static member => member is { HasAnswered: false, Member.IsLearner: false, Reading.IsSilent: true });
+            var outlook = up == majority ? "One more failure stops them."
+                : silent < majority ? "Writes have stopped."
+                : "Writes fail at the members that answer. The silent ones may serve where they can be reached.";
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
-                $"{up} of {voters} voting members are up, and writes need {majority}. " + (up < majority ? "Writes have stopped." : "One more failure stops them."),
+                $"{up} of {voters} voting members are {(silent < majority ? "" : "known to be ")}up, and writes need {majority}. {outlook}",
                 "Bring the missing members back first, and stop no other member."
-                + (up < majority ? " If a majority has lost its data, see troubleshoot/index.md#a-majority-is-lost in the manual." : ""));
+                + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}" : ""));
         }
 
         if (voters > 0 && voters % 2 == 0)
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",
-                cluster.Members.Any(static member => member.Member.IsLearner)
-                    ? "Start the learner if it does not run, and let it catch up. If it does not vote then, run `kvctl member promote ID`."
-                    : "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
-                    + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.");
+                cluster.Members.FirstOrDefault(static member => member.Member.IsLearner) is { } learner
+                    ? $"Start the learner if it does not run, and let it catch up. If it does not vote then, run `kvctl member promote {learner.Member.ID:x}`."
+                    : cluster.Advice.ChangeSize);
         }
     }
 

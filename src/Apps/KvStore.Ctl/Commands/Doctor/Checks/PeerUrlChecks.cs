@@ -1,9 +1,13 @@
 namespace KvStore.Ctl;
 
-/// <summary>Members that connect to others, which cannot connect to them. Only the members can tell: a firewall may keep out this machine alone.</summary>
+/// <summary>Members that cannot connect to each other, in one direction or in both. Only the members can tell: a firewall may keep out this machine alone.</summary>
 internal static class PeerUrlChecks
 {
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster)
+    private const string ActivePeers = "etcd_network_active_peers";
+
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfOneWay(cluster), .. OfPairs(cluster)];
+
+    public static IEnumerable<Symptom> OfOneWay(ExaminedCluster cluster)
     {
         foreach (var member in cluster.Members)
         {
@@ -12,11 +16,24 @@ internal static class PeerUrlChecks
             {
                 yield return new(Ailment.PeerUrlUnreachable, Severity.Warning, cluster.NameOf(member.Member.ID),
                     $"{string.Join(", ", callers)} cannot connect to its peer URL {string.Join(',', member.Member.PeerURLs)}, although it connects to them.",
-                    "Check the firewalls, its --listen-peer-urls and its certificate. If its address has changed, run `kvctl member update`. "
+                    "Check the firewalls, its --listen-peer-urls and its certificate. If its address has changed, run `kvctl member update ID --peer-urls URL`. "
                     + "Two such members cannot reach each other.");
             }
         }
     }
+
+    /// <summary>Two followers serve without a link between them, until one of them is to lead. A member without a leader is a finding of its own.</summary>
+    private static IEnumerable<Symptom> OfPairs(ExaminedCluster cluster)
+    {
+        var led = cluster.Readings.Where(static reading => reading is { Status.Leader: not 0, Earlier.Metrics: not null }).ToList();
+        return from one in led
+               from other in led.SkipWhile(reading => !ReferenceEquals(reading, one)).Skip(1)
+               where one.Status!.Leader == other.Status!.Leader && !IsActive(one, other.Id) && !IsActive(other, one.Id)
+               select new Symptom(Ailment.PeersDisconnected, Severity.Warning, cluster.NameOf(one), $"has no connection to {cluster.NameOf(other)}, although both run.",
+                   "Check the firewalls and routes between their peer URLs. Without the leader, these two cannot elect one of them.");
+    }
+
+    private static bool IsActive(MemberReading reading, ulong? peer) => Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);
 
     /// <summary>A member that has just started is connected in one direction for a moment, so an earlier reading must agree.</summary>
     private static bool CannotConnect(MemberReading caller, ExaminedMember called) =>
@@ -25,7 +42,7 @@ internal static class PeerUrlChecks
 
     /// <summary>etcd and older releases count a peer as active only while they can connect to it.</summary>
     private static bool IsActiveOneWay(MemberReading caller, MemberReading called) =>
-        caller.Metrics is not null && Says(called, "etcd_network_active_peers", "Remote", caller.Id) && !Says(caller, "etcd_network_active_peers", "Remote", called.Id);
+        caller.Metrics is not null && Says(called, ActivePeers, "Remote", caller.Id) && !Says(caller, ActivePeers, "Remote", called.Id);
 
     private static bool Says(MemberReading reading, string metric, string label, ulong? member) =>
         reading.Metrics?.All(metric).Any(sample => sample.Value > 0 && sample.Id(label) == member) == true;

@@ -26,8 +26,7 @@ internal static class SecurityChecks
                orderby left
                select new Symptom(Ailment.CertificateExpires, left > 0 ? Severity.Warning : Severity.Critical, certificate.Member,
                    certificate.What + (left > 0 ? $" expires in {Time(left)}." : $" expired {Time(-left)} ago."),
-                   "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA. Give clients their new files, and run "
-                   + "`kvctl member install NAME.member` on each member; it needs no restart.");
+                   cluster.Advice.RenewCertificates);
     }
 
     /// <summary>KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.</summary>

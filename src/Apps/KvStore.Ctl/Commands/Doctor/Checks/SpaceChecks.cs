@@ -5,10 +5,6 @@ namespace KvStore.Ctl;
 /// <summary>How full the quota is, when it will be full, and whether old versions are removed.</summary>
 internal static class SpaceChecks
 {
-    public const string MakeRoom = $"Delete keys and run `kvctl compaction REVISION` (on etcd also `kvctl defrag`), or {RaiseQuota}";
-
-    private const string RaiseQuota = "raise --quota-backend-bytes on each member (`kvctl member configure ETCD_QUOTA_BACKEND_BYTES=SIZE`, and a restart).";
-
     /// <summary>As in the alert SpaceLow.</summary>
     private const double FillMax = 0.85;
 
@@ -46,13 +42,13 @@ internal static class SpaceChecks
         {
             var unused = reading.SizeBytes - reading.UsedBytes ?? 0;
             return new(Ailment.SpaceLow, Severity.Critical, cluster.NameOf(reading), text, unused > reading.SizeBytes / 4
-                ? $"Run `kvctl defrag` on one member at a time: that frees {Bytes(unused)}."
-                : MakeRoom);
+                ? $"Run `kvctl defrag --cluster`, which takes one member at a time: that frees {Bytes(unused)}."
+                : cluster.Advice.MakeRoom);
         }
 
         return left < Horizon.TotalSeconds
             ? new(Ailment.SpaceRunsOut, Severity.Warning, cluster.NameOf(reading), text,
-                $"Find the writer with `kvctl top`, run `kvctl compaction REVISION`, or {RaiseQuota}")
+                $"{cluster.Advice.FindWriter}, run `kvctl compaction REVISION`, or {cluster.Advice.RaiseQuota}")
             : null;
     }
 
@@ -79,7 +75,6 @@ internal static class SpaceChecks
             return null;
         return new(Ailment.NoCompaction, isOverdue || isCostly ? Severity.Warning : Severity.Notice, Member: null,
             $"{Count(kept)} revisions are kept for {Count(keys)} keys; " + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "old versions were never compacted."),
-            "Give each member --auto-compaction-retention, unless it has it (`kvctl member configure ETCD_AUTO_COMPACTION_RETENTION=1h`, and a restart). "
-            + "`kvctl compaction REVISION` compacts once.");
+            $"`kvctl compaction REVISION` compacts once. Unless the members or a client such as Kubernetes do that regularly, {cluster.Advice.CompactHourly}");
     }
 }

@@ -8,18 +8,32 @@ internal static class SpeedChecks
     private const string RoundTrips = "etcd_network_peer_round_trip_time_seconds";
     private const string MoveData = "Look for other users of the disk, or move the data to a faster one.";
 
+    /// <summary>As in the alert LeaderChangesOften. The leader that a member finds at its start does not count.</summary>
+    private const int LeaderChangesMax = 4;
+
+    private static readonly TimeSpan LeaderChangesTime = TimeSpan.FromMinutes(15);
+
     // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never reaches it.
     private static readonly Limit[] LogSyncs = [new(0.512, Share: 0.01, CountMin: 3), new(0.016, Share: 0.5, CountMin: 10)];
     private static readonly Limit[] StoreWrites = [new(0.256, Share: 0.01, CountMin: 3)];
     private static readonly Limit[] Links = [new(0.2048, Share: 0.01, CountMin: 3), new(0.1024, Share: 0.5, CountMin: 3)];
 
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => cluster.Readings.SelectMany(reading => Of(cluster, reading));
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfElections(cluster).Take(1), .. cluster.Readings.SelectMany(reading => Of(cluster, reading))];
+
+    private static IEnumerable<Symptom> OfElections(ExaminedCluster cluster) =>
+        from reading in cluster.Readings
+        let changes = reading.Metrics?.Value("etcd_server_leader_changes_seen_total") - 1 ?? 0
+        let seconds = reading.UptimeSeconds(cluster.Now) ?? double.MaxValue
+        where changes >= LeaderChangesMax * Math.Max(1, seconds / LeaderChangesTime.TotalSeconds)
+        orderby changes descending
+        select new Symptom(Ailment.LeaderChangesOften, Severity.Warning, Member: null, $"The leader has changed {Count(changes)} times in {Time(seconds)}.",
+            "Look for a slow disk, a slow network, or a machine that pauses. If they cannot be faster, raise --election-timeout on all members.");
 
     private static IEnumerable<Symptom> Of(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
         if (Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log") is { } syncs)
-            yield return new(Ailment.LogSyncSlow, Severity.Warning, name, syncs, MoveData + " Meanwhile, `kvctl move-leader ID` can make another member the leader.");
+            yield return new(Ailment.LogSyncSlow, Severity.Warning, name, syncs, MoveData + " If it leads, `kvctl move-leader ID` with it as the endpoint makes another member the leader.");
         if (Slowness(reading, "etcd_disk_backend_commit_duration_seconds", peer: null, StoreWrites, "writes to the store") is { } writes)
             yield return new(Ailment.StoreWriteSlow, Severity.Warning, name, writes, MoveData);
         foreach (var peer in cluster.Members.Select(static member => member.Member.ID))

@@ -1,0 +1,39 @@
+using static KvStore.Ctl.Amounts;
+
+namespace KvStore.Ctl;
+
+/// <summary>How full the members' disks are. Other programs may share them, so the quota says nothing about that.</summary>
+internal static class DiskChecks
+{
+    public const string FreeBytes = "kvstore_disk_free_bytes";
+
+    // As in the alert DiskLow. A large disk may be full to that part and still have room for weeks.
+    private const double FreeRatioMin = 0.15;
+    private const double FreeBytesMin = 10e9;
+
+    /// <summary>Room for two more files of the log.</summary>
+    private const double FreeBytesLeast = 128e6;
+
+    private static readonly TimeSpan Horizon = TimeSpan.FromHours(4);
+
+    /// <summary>A shorter time shows only a merge, or a file that another program writes.</summary>
+    private static readonly TimeSpan TrendMin = TimeSpan.FromSeconds(30);
+
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => cluster.Readings.Select(reading =>
+        (reading.Metrics?.All(FreeBytes) ?? []).OrderBy(static disk => disk.Value).Select(disk => Of(cluster, reading, disk)).FirstOrDefault(static symptom => symptom is not null))
+        .OfType<Symptom>();
+
+    private static Symptom? Of(ExaminedCluster cluster, MemberReading reading, MetricsPage.MetricSample disk)
+    {
+        double? Same(MetricsPage? page, string metric) => page?.All(metric).FirstOrDefault(sample => sample.Labels == disk.Labels)?.Value;
+        var (free, size) = (disk.Value, Same(reading.Metrics, "kvstore_disk_size_bytes") ?? 0);
+        var taken = reading.Watched >= TrendMin ? Same(reading.Earlier?.Metrics, FreeBytes) - free : null;
+        var left = taken > 0 ? free / taken * reading.Watched.TotalSeconds : null;
+        if (size == 0 || !(free < Math.Min(FreeRatioMin * size, FreeBytesMin) || left < Horizon.TotalSeconds))
+            return null;
+        return new(Ailment.DiskLow, free < FreeBytesLeast ? Severity.Critical : Severity.Warning, cluster.NameOf(reading),
+            $"the disk of {disk.Label("directory")} has {Bytes(free)} of {Bytes(size)} free."
+            + (left is { } seconds ? $" At the present rate, it is full in {Time(seconds)}." : ""),
+            "A member whose disk is full exits. Free or add space, but delete nothing in its data directory.");
+    }
+}

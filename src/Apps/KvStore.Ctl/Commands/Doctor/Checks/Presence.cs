@@ -1,0 +1,55 @@
+namespace KvStore.Ctl;
+
+internal enum Presence
+{
+    Up,
+
+    /// <summary>It does not answer here, and no other member can tell.</summary>
+    Unknown,
+    Down,
+}
+
+/// <summary>Whether a member runs. It may be out of reach only from here, as behind a tunnel, so what the other members show counts, too.</summary>
+internal static class Presences
+{
+    public static Presence Of(ExaminedCluster cluster, ExaminedMember member)
+    {
+        var id = member.Member.ID;
+        if (member.HasAnswered || cluster.Readings.Any(reading => HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id)))
+            return Presence.Up;
+        // Without metrics, only the answers of other members show that their network can be reached from here.
+        if (cluster.Readings.All(static reading => reading.Metrics is null))
+            return cluster.Readings.Count() > 1 ? Presence.Down : Presence.Unknown;
+        if (!cluster.IsNamedBy("etcd_network_active_peers", "Remote", id))
+            return Presence.Down;
+        if (member.Reading is not { IsSilent: true })
+            return Presence.Up;
+        // Connections to a frozen process stay open. Only the leader hears from every member all the time.
+        return cluster.Readings.Any(static reading => reading.Earlier?.Metrics is { } earlier && earlier != reading.Metrics && Leads(reading) && Leads(reading.Earlier))
+            ? Presence.Down
+            : Presence.Unknown;
+    }
+
+    /// <summary>A linearizable read proves that a majority is up. It then speaks for the members of which nothing is known, too.</summary>
+    public static (int All, int Up, int Majority) OfVoters(ExaminedCluster cluster)
+    {
+        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).Select(member => Of(cluster, member)).ToList();
+        var majority = (voters.Count / 2) + 1;
+        return (voters.Count, cluster.Readings.Any(static reading => reading.HasRead)
+            ? Math.Max(voters.Count(static voter => voter != Presence.Down), majority)
+            : voters.Count(static voter => voter == Presence.Up), majority);
+    }
+
+    private static bool Leads(MemberReading reading) => reading.Status is { } status && status.Leader == status.Header.MemberId;
+
+    /// <summary>etcd also counts a round trip while its probes fail.</summary>
+    private static bool HasHeard(MemberReading reading, ulong peer) =>
+        HasGrown(reading, "etcd_network_peer_received_bytes_total", "From", peer)
+        || (!reading.IsEtcd && HasGrown(reading, "etcd_network_peer_round_trip_time_seconds_count", "To", peer));
+
+    private static bool HasGrown(MemberReading reading, string metric, string label, ulong peer)
+    {
+        double? Sum(MetricsPage? page) => page?.All(metric).Where(sample => sample.Id(label) == peer).Sum(static sample => sample.Value);
+        return Sum(reading.Metrics) > Sum(reading.Earlier?.Metrics);
+    }
+}

@@ -1,0 +1,69 @@
+using KvStore.Protocol.Etcd;
+
+namespace KvStore.Ctl;
+
+/// <summary>Gathers the facts that only several servers together can give: whether their revisions and their keys agree.</summary>
+internal static class CrossExamination
+{
+    /// <summary>etcd commits nothing to its file while it hashes. At this size, that takes a fraction of a second.</summary>
+    public const long HashBytesMax = 64_000_000;
+
+    /// <summary>
+    /// Reads from one server after the other, twice around. A linearizable read never shows a lower revision than one that has ended before it,
+    /// so this finds a server that lacks revisions also in a cluster that never stands still.
+    /// </summary>
+    public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
+    {
+        var (readers, seen) = (visits.Where(static visit => visit.Reading.HasRead).ToList(), 0L);
+        for (var round = 0; round < 2 && readers.Count > 1; round++)
+        {
+            foreach (var visit in readers.ToList())
+            {
+                if (await visit.ReadRevisionAsync(seen, stopping).ConfigureAwait(false) is { } revision)
+                    seen = Math.Max(seen, revision);
+                else
+                    readers.Remove(visit);
+            }
+        }
+    }
+
+    /// <summary>One server at a time, so that a majority is never held up. Hashes are comparable only at one revision, after the same compaction.</summary>
+    public static async Task HashAsync(IReadOnlyList<MemberVisit> visits, Hashing hashing, CancellationToken stopping)
+    {
+        if (visits.Count < 2)
+            return;
+        var committed = visits.Max(static visit => visit.Reading.Earlier?.Status?.RaftIndex ?? 0);
+        var isTooLarge = hashing == Hashing.SmallStores && visits.Any(static visit => visit.Reading.UsedBytes > HashBytesMax);
+        var obstacle = hashing == Hashing.Never ? "`kvctl doctor` compares them" : isTooLarge ? "the store is large, so add --hash" : null;
+        foreach (var visit in visits)
+            visit.SkipHash(obstacle ?? ObstacleOf(visit.Reading, committed));
+        var able = visits.Where(static visit => visit.Reading.WhyNoHash is null).ToList();
+        if (able.Count > 1 && await TryHashAsync(able, able.Min(static visit => visit.Reading.Status!.Header.Revision), hashing, stopping).ConfigureAwait(false))
+            return;
+        // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd have kept an older hash.
+        if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping).ConfigureAwait(false))
+            return;
+        able.ForEach(visit => visit.SkipHash(visit.Reading.WhyNoHash ?? (able.Count > 1 ? "no common revision; try again" : "no other member gives one")));
+    }
+
+    private static string? ObstacleOf(MemberReading reading, ulong committed) =>
+        reading.Status!.IsLearner ? "a learner gives none"
+        : !reading.HasRead && reading.Status.RaftAppliedIndex < committed ? "it is behind"
+        : null;
+
+    private static async Task<bool> TryHashAsync(List<MemberVisit> visits, long revision, Hashing hashing, CancellationToken stopping)
+    {
+        foreach (var visit in visits)
+            await visit.HashAsync(new HashKVRequest { Revision = revision }, isPatient: hashing == Hashing.Always, stopping).ConfigureAwait(false);
+        var hashes = visits.Select(static visit => visit.Reading.Hash).OfType<HashKVResponse>().ToList();
+        return hashes.Count > 1 && hashes.DistinctBy(static hash => (hash.HashRevision, Math.Max(hash.CompactRevision, 0))).Count() == 1;
+    }
+}
+
+internal enum Hashing
+{
+    /// <summary>For callers that ask again and again.</summary>
+    Never,
+    SmallStores,
+    Always,
+}

@@ -1,0 +1,193 @@
+using System.Text.RegularExpressions;
+using KvStore.Testing;
+using static KvStore.Ctl.Tests.Consultation;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>Clusters of both servers that look sound from each member, and sound ones that look broken from where doctor runs.</summary>
+[Trait("Tier", "e2e")]
+public sealed class DoctorAgreementTests : IDisposable
+{
+    private const string Usual = $"{Open},{Slow}";
+
+    private readonly TestFolder _folder = new();
+    private readonly List<ServerProcess> _members = [];
+
+    public void Dispose()
+    {
+        _members.ForEach(static member => member.Dispose());
+        _folder.Dispose();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Member_ForcedIntoItsOwnCluster_IsASplit_AndThenReplacedAsAdvised(bool isEtcd)
+    {
+        var members = await StartAsync(Cluster(isEtcd));
+        await members[0].TerminateAsync();
+        var forced = (await StartAsync(members[0].With("--force-new-cluster", $"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}")))[0];
+
+        var split = await UntilAsync(["ClusterSplit"], members[1].Endpoint, Usual);
+        split.TextOf("ClusterSplit").Should().MatchRegex(@"^The members serve under different leaders: m[23] in term \d+ on m2, m3; m1 in term \d+ on m1\.$");
+
+        await forced.KillAsync();
+        var down = await UntilAsync(["QuorumAtRisk", "MemberDown"], members[1].Endpoint, Usual);
+        await RejoinAsync(members[0], await down.FollowAsync("MemberDown", members[1].Endpoint, "member"));
+        await UntilAsync([], members[1].Endpoint, Usual);
+    }
+
+    /// <summary>etcd's members take each other's data on trust. KvStore's refuse a restore of another revision, but not one of other values.</summary>
+    [Theory]
+    [InlineData(true, 3, "after entry")]
+    [InlineData(true, 0, "the hash of the keys")]
+    [InlineData(false, 0, "the hash of the keys")]
+    public async Task Member_RestoredFromAnotherFile_Differs_UntilItIsReplacedAsAdvised(bool isEtcd, int missingPuts, string evidence)
+    {
+        var members = await RestoreAsync(isEtcd, missingPuts);
+
+        var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual);
+        (found.ExitCode, found.TextOf("MembersDiffer")).Should().Match<(int Code, string Text)>(
+            seen => seen.Code == 2 && seen.Text.StartsWith("m3: has other data than the majority") && seen.Text.Contains(evidence));
+
+        await RejoinAsync(members[2], await found.FollowAsync("MembersDiffer", members[0].Endpoint, "member"));
+        (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
+    }
+
+    [Fact]
+    public async Task Member_ThatLacksRevisions_IsFoundUnderWrites_WithoutAHash()
+    {
+        var members = await RestoreAsync(isEtcd: true, missingPuts: 300);
+        using var client = ClientOf(members[0]);
+        using var writing = new CancellationTokenSource();
+        var writer = Task.Run(async () =>
+        {
+            while (!writing.IsCancellationRequested)
+                await client.Kv.PutAsync("busy", "");
+        });
+
+        var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual + ",SpaceRunsOut", "--interval=1s");
+
+        await writing.CancelAsync();
+        await writer;
+        found.TextOf("MembersDiffer").Should().EndWith("the revision is the highest on m1, m2; lower than before on m3.");
+    }
+
+    [Fact]
+    public async Task LargeStore_IsHashedOnlyOnRequest()
+    {
+        var members = await StartAsync(ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => []));
+        using var client = ClientOf(members[0]);
+        for (var bytes = 0; bytes <= CrossExamination.HashBytesMax; bytes += 1_000_000)
+            await client.Kv.PutAsync($"key{bytes}", new string('v', 1_000_000));
+
+        (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters")).Unchecked.Should().Equal("the hash of the keys of m1, m2 (the store is large, so add --hash)");
+        (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters", "--hash")).Unchecked.Should().BeEmpty();
+    }
+
+    /// <summary>The other members advertise a port that never answers.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task SoundCluster_BehindATunnel_IsNotCritical_FromAnyMember(bool isEtcd)
+    {
+        using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        silent.Start();
+        var members = await StartAsync([.. Cluster(isEtcd).Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}"))]);
+
+        var seen = await Task.WhenAll(members.Select(static member => UntilAsync(["Unreachable"], member.Endpoint, Usual, "--command-timeout=3s")));
+
+        seen.Should().OnlyContain(static found => found.ExitCode == 1);
+        await UntilAsync([], string.Join(',', members.Select(static member => member.Endpoint)), Usual);
+    }
+
+    /// <summary>Two members with closed peer ports reach only the third.</summary>
+    [Fact]
+    public async Task Followers_WithoutALink_AreFound_AndSoIsALeadershipThatMovesOften()
+    {
+        var members = await StartAsync(Cluster(isEtcd: false));
+        var all = string.Join(',', members.Select(static member => member.Endpoint));
+        using var client = ClientOf(members[0]);
+        var ids = (await client.Cluster.ListAsync(new())).Members.OrderBy(static member => member.Name).Select(static member => member.ID).ToList();
+        foreach (var next in (int[])[0, 1, 2, 0, 1, 2, 0])
+            (await new CtlRun().RunAtAsync(all, "move-leader", $"{ids[next]:x}")).Should().Be(0);
+        await UntilAsync(["LeaderChangesOften"], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
+
+        foreach (var member in members[1..])
+        {
+            await member.TerminateAsync();
+            await StartAsync(member.With($"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}"));
+        }
+
+        (await UntilAsync(["PeersDisconnected"], all, Usual + ",PeerUrlUnreachable")).TextOf("PeersDisconnected").Should().Be("m2: has no connection to m3, although both run.");
+        await _members[^1].TerminateAsync();
+        await StartAsync(members[2].With());
+        await UntilAsync([], all, Usual + ",PeerUrlUnreachable");
+    }
+
+    /// <summary>The member has a small disk in a namespace of its own. The test reaches it through the member's root.</summary>
+    [Fact]
+    public async Task Disk_ThatAnotherProgramFills_IsLow_UntilThatIsDeleted()
+    {
+        var disk = Directory.CreateDirectory(_folder.Combine("disk")).FullName;
+        const string Mounted = "mount -t tmpfs -o size=400m none \"$0\" && exec \"$@\"";
+        Assert.SkipWhen((await ChildProcess.RunAsync("unshare", ["-rm", "sh", "-c", Mounted, disk, "true"])).ExitCode != 0, "this user cannot make a namespace");
+        var member = (await StartAsync(ServerProcess.OneMember("unshare", disk + "/data").Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server)))[0];
+        const string Ignored = $"{Open},LogSyncSlow,StoreWriteSlow";
+        await UntilAsync([], member.Endpoint, Ignored);
+
+        using var client = ClientOf(member);
+        var (other, free) = ($"/proc/{member.Process.Id}/root{disk}/other", new MetricsPage(await client.Maintenance.MetricsAsync()).Value(DiskChecks.FreeBytes));
+        (await ChildProcess.RunAsync("fallocate", ["-l", $"{(long)free!.Value - 50_000_000}", other])).Errors.Should().BeEmpty();
+        (await UntilAsync(["DiskLow"], member.Endpoint, Ignored)).TextOf("DiskLow").Should().Be($"single: the disk of {disk}/data has 50 MB of 419 MB free.");
+
+        File.Delete(other);
+        await UntilAsync([], member.Endpoint, Ignored);
+    }
+
+    private ServerProcess[] Cluster(bool isEtcd) => ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
+
+    /// <summary>The third member gets a file with another value, and without the last puts.</summary>
+    private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts)
+    {
+        var (members, sound, odd) = (Cluster(isEtcd), await SnapshotAsync("sound", missingPuts), await SnapshotAsync("odd", 0));
+        static string Peer(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
+        foreach (var member in members)
+        {
+            var restored = await ChildProcess.RunAsync(isEtcd ? Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdctl") : Checkout.Ctl,
+            [
+                "snapshot", "restore", member.Name == "m3" ? odd : sound, "--data-dir", _folder.Combine(member.Name), "--name", member.Name,
+                "--initial-cluster", string.Join(',', members.Select(static other => $"{other.Name}={Peer(other)}")), "--initial-advertise-peer-urls", Peer(member),
+            ]);
+            restored.ExitCode.Should().Be(0, restored.Errors);
+        }
+
+        return await StartAsync(members);
+    }
+
+    private async Task<string> SnapshotAsync(string value, int furtherPuts)
+    {
+        var server = (await StartAsync(ServerProcess.OneMember(Checkout.Server, _folder.Combine(value))))[0];
+        using var client = ClientOf(server);
+        await Task.WhenAll(Enumerable.Range(0, 1 + furtherPuts).Select(_ => client.Kv.PutAsync("key", value)));
+        (await new CtlRun().RunAtAsync(server.Endpoint, "snapshot", "save", _folder.Combine(value + ".db"))).Should().Be(0);
+        await server.KillAsync();
+        return _folder.Combine(value + ".db");
+    }
+
+    /// <summary>Starts a member with an empty directory, and the settings that `member add` has printed.</summary>
+    private async Task RejoinAsync(ServerProcess member, string printed)
+    {
+        await member.KillAsync();
+        var settings = Regex.Matches(printed, "ETCD_(\\w+)=\"(.*)\"").Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
+        await StartAsync(member.With([$"--data-dir={_folder.Combine("empty")}", .. settings]));
+    }
+
+    private async Task<ServerProcess[]> StartAsync(params ServerProcess[] members)
+    {
+        _members.AddRange(members);
+        Array.ForEach(members, static member => member.Start());
+        await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
+        return members;
+    }
+}
