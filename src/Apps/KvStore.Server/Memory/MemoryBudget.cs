@@ -65,8 +65,8 @@ internal sealed record MemoryBudget
     private long ArchiveBytes => HasArchive ? this.ArchiveQueueBytes() * 3L / 2 : 0;
 
     /// <summary>
-    /// The budget of this process. The runtime finds the limit of its control group, of either version and on any level, and limits the
-    /// heap to three quarters of it. A heap limit from the environment counts in the same way.
+    /// The budget of this process. The runtime finds the limit of its control group, of either version, and limits the heap to three
+    /// quarters of it. It cannot see the groups above a cgroup namespace. A heap limit from the environment counts in the same way.
     /// </summary>
     public static MemoryBudget OfProcess(long flagBytes)
     {
