@@ -28,7 +28,7 @@ public sealed class PastedGuideTests : IDisposable
         """;
 
     /// <summary>These only ask, or set variables, or write one file.</summary>
-    private static readonly string[] NotPasted = ["health", "slow-disk", "peer-name-check", "move-settings", "backup-cron"];
+    private static readonly string[] NotPasted = ["health", "slow-disk", "peer-name-check", "move-settings", "backup-timer"];
 
     private readonly TestFolder _folder = new();
 

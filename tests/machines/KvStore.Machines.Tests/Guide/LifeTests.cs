@@ -12,13 +12,16 @@ public sealed class LifeTests(Releases releases)
         await room.OpenAsync(1, 2, 3);
         var writers = new Writers(room);
         await StartWithMistakesAsync(room, writers);
-        await room.RunBlockAsync("backup-cron");
-        (await room.ShellAsync("cat /etc/cron.d/kvstore-backup")).Should().Contain("\n0 * * * * root ");
+        await room.RunBlockAsync("backup-timer");
+        (await room.ShellAsync("systemctl show -P TimersCalendar kvstore-backup.timer; ls backups")).Should().ContainAll("*-*-* *:00:00", ".db");
 
         // From here on, everything runs with authentication.
         await EnableAuthenticationAsync(room);
-        var since = (await room.ShellAsync("date +%s")).Trim();
-        await room.RunBlockAsync("backup-cron", "SCHEDULE='* * * * *'");
+        var since = (await room.ShellAsync("date -d '1 second' +%s")).Trim();
+        await room.ShellAsync("""
+            sed s/=hourly/=minutely/ /usr/lib/systemd/system/kvstore-backup.timer > /etc/systemd/system/kvstore-backup.timer
+            systemctl daemon-reload; systemctl restart kvstore-backup.timer
+            """);
         await room.RunBlockAsync("cert-client", "NAME=shop");
         (await room.FailAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key get k")).Should().Contain("permission denied");
         await room.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
