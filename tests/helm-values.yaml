@@ -23,3 +23,16 @@ tolerations: [{operator: Exists}]
 podAnnotations: {note: "a: b"}
 priorityClassName: high
 serviceAccountName: archive
+backup: {schedule: "*/5 * * * *", claimName: "123", keep: 3}
+service: {type: NodePort, nodePort: 30379, labels: {tier: front}, annotations: {lb: internal}, externalTrafficPolicy: Local}
+networkPolicy: {enabled: true, clients: [{namespaceSelector: {matchLabels: {team: shop}}}]}
+spread: {requireZones: true}
+jobs: {deadlineSeconds: 2000000, podAnnotations: {sidecar: "false"}}
+commonLabels: {team: "1"}
+podLabels: {tier: data}
+podSecurityContext: {runAsUser: 1000650000}
+securityContext: {readOnlyRootFilesystem: false}
+extraEnv: [{name: TZ, value: UTC}]
+extraEnvFrom: [{configMapRef: {name: more}}]
+extraVolumes: [{name: jwt, secret: {secretName: jwt}}]
+extraVolumeMounts: [{name: jwt, mountPath: /jwt}]

@@ -14,7 +14,7 @@ helm template kvstore kvstore --output-dir "$work" --no-hooks --set plainManifes
 for file in "$work"/kvstore/templates/*.yaml; do
   {
     echo "# Made from deploy/helm by make-manifests.sh. Edit your own copy as you like; for the project, change the chart."
-    sed '1d; /^# Source: /d; /^$/d' "$file"
+    sed '1d; /^# Source: /d; s/ *$//; /^$/d' "$file"
   } >"$work/made"
   if [ $# = 0 ]; then cp "$work/made" "../kubernetes/${file##*/}"
   else diff -u "../kubernetes/${file##*/}" "$work/made" || { echo "make-manifests.sh: deploy/kubernetes differs from the chart; run deploy/helm/make-manifests.sh" >&2; exit 1; }

@@ -8,6 +8,8 @@ members.sh record          note that the cluster exists, so that pods with empty
 members.sh rejoin POD      delete the volume of a broken member, and add the pod as a new member
 members.sh scale N         add or remove members, one at a time, until there are N (3 to 9; with Helm, 1 to 9)
 members.sh restore FILE    stop all members, and start them with the data of a snapshot
+members.sh fetch FILE      with Helm: copy the CronJob's newest backup to FILE, or the one that BACKUP names
+members.sh rollback N      with Helm: go back to the release's revision N, and replace broken members before sound ones
 
 Set STATEFULSET if its name is not kvstore.
 TXT
@@ -16,6 +18,8 @@ TXT
 
 readonly SET=${STATEFULSET:-kvstore} VOLUME=/var/lib/kvstore
 readonly CHANGE_SECONDS=60 START_SECONDS=600
+# A partition above every pod's number. The chart refuses upgrades while it sees this one.
+readonly HELD=99
 # The members that the pod template lists. The ConfigMap $SET-members has the others.
 founders=3
 
@@ -37,6 +41,7 @@ retry() {
 url() { echo "https://$SET-$1.$SET-peers.$namespace.svc:2380"; }
 # A linearizable read. `endpoint health` would also fail because of the alarm NOSPACE.
 is_healthy() { kubectl exec "$SET-$1" -- kvctl get health >/dev/null 2>&1; }
+is_ready() { [ "$(kubectl get pod "$SET-$1" -o 'jsonpath={.metadata.deletionTimestamp}{.status.containerStatuses[?(@.name=="kvstore")].ready}')" = true ]; }
 kvctl() { kubectl exec "$SET-$contact" -- kvctl "$@"; }
 listed() { kvctl member list | awk -F ', ' -v url="$(url "$1")" '$4 == url'; }
 is_voting() { [[ "$(listed "$1")" = *', started, '*', false' ]] && is_healthy "$1"; }
@@ -126,7 +131,7 @@ scale() {
   done
 }
 
-# Starts a pod that holds the volume of member $1 and does nothing.
+# Starts the pod $SET-restore-$1, which holds the claim $2 and does nothing. Its resources are $3, or a member's.
 open_volume() {
   kubectl apply -f - <<YAML
 apiVersion: v1
@@ -139,12 +144,15 @@ spec:
   tolerations: $(field .spec.template.spec.tolerations)
   nodeSelector: $(field .spec.template.spec.nodeSelector)
   imagePullSecrets: $(field .spec.template.spec.imagePullSecrets)
-  volumes: [{name: data, persistentVolumeClaim: {claimName: data-$SET-$1}}]
+  priorityClassName: $(field .spec.template.spec.priorityClassName)
+  serviceAccountName: $(field .spec.template.spec.serviceAccountName)
+  volumes: [{name: data, persistentVolumeClaim: {claimName: "$2"}}]
   containers:
     - name: restore
       image: $(field '.spec.template.spec.containers[0].image')
       imagePullPolicy: IfNotPresent
       command: [sleep, infinity]
+      resources: ${3:-$(field '.spec.template.spec.containers[0].resources')}
       securityContext: $(field '.spec.template.spec.containers[0].securityContext')
       volumeMounts: [{name: data, mountPath: $VOLUME}]
 YAML
@@ -167,7 +175,7 @@ restore() {
   set_replicas 0
   kubectl delete pods -l "app.kubernetes.io/name=$SET" --ignore-not-found
   for ((n = 0; n < size; n++)); do
-    open_volume $n
+    open_volume $n "data-$SET-$n"
     kubectl exec -i "$SET-restore-$n" -- sh -ec "cd $VOLUME; trap 'rm -f restore.db' EXIT; rm -rf restored; cat >restore.db
       status=\$(kvctl snapshot status restore.db -w simple); status=\${status#*, }; bump=\$(($revision - \${status%%,*}))
       [ \$bump -gt 0 ] || { echo 'the revision of the file is ahead of the clock; correct the clock, or set REVISION' >&2; exit 1; }
@@ -186,7 +194,45 @@ restore() {
   for ((n = 0; n < size; n++)); do wait_until_voting $n; done
 }
 
-[[ "$#:${1-}" =~ ^(1:record|2:(rejoin|scale|restore))$ ]] || usage
+fetch() {
+  local job='.spec.jobTemplate.spec.template.spec' claim backups
+  claim=$(kubectl get cronjob "$SET-backup" -o "jsonpath={$job.volumes[0].persistentVolumeClaim.claimName}") || die "set backup.schedule and backup.claimName"
+  trap 'kubectl delete --ignore-not-found "pod/$SET-restore-backups"' EXIT
+  open_volume backups "$claim" "$(kubectl get cronjob "$SET-backup" -o "jsonpath={$job.containers[0].resources}")"
+  backups=$(kubectl exec "$SET-restore-backups" -- sh -ec "cd $VOLUME/$SET; ls -t *.db") || die "the claim $claim has no backup of $SET"
+  grep -qFx -- "${BACKUP:=${backups%%$'\n'*}}" <<<"$backups" || die "there is no backup '$BACKUP'. These are there, the newest first:"$'\n'"$backups"
+  kubectl exec "$SET-restore-backups" -- cat "$VOLUME/$SET/$BACKUP" >"$1.part"
+  mv "$1.part" "$1"
+  say "$1 is $BACKUP, of $(kubectl exec "$SET-restore-backups" -- ls -l --time-style=+%FT%TZ "$VOLUME/$SET/$BACKUP" | cut -d' ' -f6)"
+}
+
+hold_restarts() { kubectl patch statefulset "$SET" --patch "{\"spec\": {\"updateStrategy\": {\"rollingUpdate\": {\"partition\": $1}}}}" >/dev/null; }
+
+# Kubernetes would begin with the last member, even if another one is down. With MaxUnavailableStatefulSet it would replace none.
+# While restarts are held, a deleted pod comes back as it was before the unfinished upgrade.
+rollback() {
+  local n release wanted
+  release=$(field '.metadata.annotations.meta\.helm\.sh/release-name')
+  [ -n "$release" ] || die "Helm did not install $SET"
+  [[ "$1" =~ ^[1-9][0-9]*$ ]] || die "give a revision from 'helm history $release', not '$1'"
+  wanted=$(helm get manifest "$release" --revision "$1" | awk -v name="  name: $SET" '/^---/ { own = 0 } $0 == name { own = 1 } own && /^  replicas: / { print $2 }')
+  [ "$wanted" = "$size" ] || die "the cluster has $size members, but revision $1 has ${wanted:-none}; change the members with members.sh scale, not with Helm"
+  trap 'say "the rollback is incomplete, and no member restarts. Repair the members that are down, and run it again"' EXIT
+  hold_restarts $HELD
+  helm rollback "$release" "$1" --no-hooks
+  for ((n = 0; n < size; n++)); do is_ready $n || kubectl delete --ignore-not-found --wait=false "pod/$SET-$n"; done
+  for ((n = 0; n < size; n++)); do
+    say "waiting until $SET-$n is ready"
+    retry $START_SECONDS is_ready $n
+  done
+  hold_restarts 0
+  trap - EXIT
+  kubectl rollout status "statefulset/$SET" --timeout $((size * START_SECONDS))s
+  # Once more with the jobs, which bring the users back.
+  helm rollback "$release" "$(helm history "$release" --max 1 | awk 'NR == 2 { print $1 }')" --wait --timeout 15m
+}
+
+[[ "$#:${1-}" =~ ^(1:record|2:(rejoin|scale|restore|fetch|rollback))$ ]] || usage
 namespace=$(field .metadata.namespace)
 commas=$(field '.spec.template.spec.containers[0].env[?(@.name=="ETCD_INITIAL_CLUSTER")].value' | tr -cd ,)
 # As for the pods, the record overrides the settings.
@@ -194,6 +240,9 @@ record=$(kubectl get configmap "$SET-members" --ignore-not-found -o name)
 further=$(kubectl get "${record:-configmap/$SET-settings}" -o 'jsonpath={.data.FURTHER_MEMBERS}' | tr -cd ,)
 founders=$((1 + ${#commas})) && size=$((founders + ${#further}))
 [ "$(field .spec.replicas)" -le "$size" ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
+case $1 in fetch | rollback) "$1" "$2"; exit ;; esac
+[ -n "$(field '.spec.template.spec.containers[0].env[?(@.name=="KVCTL_CERT")].name')" ] ||
+  die "the members' pods have no certificate for kvctl; first upgrade with --no-hooks --set tls.clientInMembers=true"
 case $1 in
   record) record ;;
   rejoin) rejoin "$2" ;;

@@ -22,18 +22,24 @@ spec:
       # A service named etcd would otherwise add variables that look like flags.
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10379
-        runAsGroup: 10379
         fsGroup: 10379
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      # Each member gets its own node. Members share one only if there are too few nodes.
+        runAsGroup: 10379
+        runAsNonRoot: true
+        runAsUser: 10379
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
+        # Each member gets its own node, and waits while that is drained. With Honor, members also share nodes if the others have taints.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
+          nodeTaintsPolicy: Ignore
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: kvstore}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app.kubernetes.io/name: kvstore}
       containers:
@@ -99,10 +105,16 @@ spec:
             requests:
               cpu: 200m
               memory: 256Mi
+          # A member reads its memory limit once.
+          resizePolicy:
+            - {resourceName: memory, restartPolicy: RestartContainer}
+            - {resourceName: cpu, restartPolicy: NotRequired}
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvstore}
             - {name: tmp, mountPath: /tmp}

@@ -4,7 +4,7 @@
 #   prepare.sh [SUITE [MIRROR]]     SUITE is bookworm unless given; MIRROR is the one that this machine's apt uses
 #
 #   localhost/kvstore-base:SUITE     the smallest system that debootstrap makes
-#   localhost/kvstore-machine:SUITE  the same with systemd, ssh, cron, curl and openssl (Containerfile)
+#   localhost/kvstore-machine:SUITE  the same with systemd, ssh, curl and openssl (Containerfile)
 #   localhost/kvstore-machine:SUITE-ansible  the same with ansible-core and sudo (ansible/Containerfile)
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"

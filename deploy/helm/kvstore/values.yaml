@@ -37,6 +37,8 @@ tls:
   # For `own` and `cert-manager`: further names and addresses in the members' certificate.
   extraNames: []
   extraAddresses: []
+  # false keeps the administrator's key out of the members' pods. Then kvctl cannot run there, so members.sh cannot change the members.
+  clientInMembers: true
 
 auth:
   # Switches authentication on. Setting it back to false does not switch it off.
@@ -60,6 +62,13 @@ archive:
   # A claim that all members can write to. It is mounted at /archive.
   claimName: ""
 
+backup:
+  # As for a CronJob, for example "0 * * * *". Empty: no backups.
+  schedule: ""
+  # A claim that you have made for the files. It outlives the release.
+  claimName: ""
+  keep: 168
+
 monitoring:
   # These two need the Prometheus operator. The rules cover all clusters, so enable them in one release for each Prometheus.
   serviceMonitor: false
@@ -71,6 +80,53 @@ monitoring:
 
 disruptionBudget:
   enabled: true
+
+# The Service for clients. It also takes nodePort, and fields of a Service's spec, such as type, loadBalancerSourceRanges or ipFamilyPolicy.
+service:
+  labels: {}
+  annotations: {}
+
+# Closes the members' ports to all but the members, the chart's jobs, and these lists of `from` rules. An empty list admits this namespace.
+networkPolicy:
+  enabled: false
+  clients: []
+  metrics: []
+
+spread:
+  # Set true if there are fewer usable nodes than members, and others have taints. A drain can then leave two members on one node.
+  # If it is not set, only a release that already shares nodes goes on to.
+  # shareNodes: false
+  # Members prefer different zones. true: a member waits, rather than going to a zone with more than its share.
+  requireZones: false
+# Replaces what `spread` makes. A constraint without a labelSelector gets the members'.
+topologySpreadConstraints: []
+
+# For the jobs that check, set up and back up the cluster.
+jobs:
+  deadlineSeconds: 1800
+  # Added to podAnnotations, for example to keep a sidecar out.
+  podAnnotations: {}
+  # Empty: a limit of 256Mi.
+  resources: {}
+
+# The name of the objects is RELEASE-kvstore. These replace its second part, or all of it. An upgrade cannot change the name.
+nameOverride: ""
+fullnameOverride: ""
+# For all objects and pods.
+commonLabels: {}
+podLabels: {}
+
+# true: the platform chooses the user and the groups, as OpenShift does. false: they are 10379.
+randomUser: false
+# Their fields replace the chart's, which meet the standard `restricted`.
+podSecurityContext: {}
+securityContext: {}
+
+# For the members, and for the jobs that check their settings.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 clusterDomain: cluster.local
 nodeSelector: {}

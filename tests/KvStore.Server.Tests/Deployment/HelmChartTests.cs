@@ -67,12 +67,69 @@ public sealed class HelmChartTests
     public async Task CaOfTheArchive_IsMountedWhereMembersLookForIt_WithoutItsKey()
     {
         var pod = (await RenderAsync("kvstore", Everything))["StatefulSet/kvstore"]["spec"]["template"]["spec"];
-        static YamlNode Named(YamlNode list, string name) => ((YamlSequenceNode)list).Single(item => item["name"].ToString() == name);
-
         Named(pod["containers"][0]["volumeMounts"], "archive-ca")["mountPath"].ToString().Should().Be(Named(pod["containers"][0]["env"], "SSL_CERT_DIR")["value"].ToString());
         var secret = Named(pod["volumes"], "archive-ca")["secret"];
         (secret["secretName"].ToString(), ((YamlSequenceNode)secret["items"]).Single()["key"].ToString()).Should().Be(("s3-ca", "ca.crt"));
     }
+
+    [Fact]
+    public async Task ValuesForPods_ReachMembersAndJobs_AndLeaveTheSelectors()
+    {
+        var objects = await RenderAsync("kvstore", Everything);
+        var (set, backup) = (objects["StatefulSet/kvstore"]["spec"], objects["CronJob/kvstore-backup"]["spec"]["jobTemplate"]["spec"]);
+        YamlNode[] hooks = [objects["Job/kvstore-before-upgrade"]["spec"], objects["Job/kvstore-before-rollback"]["spec"], objects["Job/kvstore-start"]["spec"]];
+        objects.Values.Should().AllSatisfy(static made => Fields(made["metadata"]["labels"]).Should().Contain("team", "1"));
+        Fields(set["selector"]["matchLabels"]).Keys.Should().Equal("app.kubernetes.io/name");
+        foreach (var pod in hooks.Append(set).Append(backup).Select(static owner => owner["template"]))
+        {
+            Fields(pod["metadata"]["labels"]).Should().Contain("team", "1").And.Contain("tier", "data");
+            Fields(pod["metadata"]["annotations"]).Should().Contain("note", "a: b");
+            Fields(pod["spec"]["securityContext"]).Should().Contain("runAsUser", "1000650000").And.Contain("runAsNonRoot", "true");
+            Fields(pod["spec"]["containers"][0]["securityContext"]).Should().Contain("readOnlyRootFilesystem", "false").And.ContainKey("capabilities");
+        }
+
+        hooks.Append(backup).Should().AllSatisfy(static job =>
+            (job["activeDeadlineSeconds"].ToString(), job["template"]["metadata"]["annotations"]["sidecar"].ToString()).Should().Be(("2000000", "false")));
+        foreach (var pod in hooks.Append(set).Select(static owner => owner["template"]["spec"]))
+        {
+            var container = pod["containers"][0];
+            YamlNode[] extras = [Named(container["env"], "TZ")["value"], Named(container["volumeMounts"], "jwt")["mountPath"],
+                Named(pod["volumes"], "jwt")["secret"]["secretName"], ((YamlSequenceNode)container["envFrom"]).Last()["configMapRef"]["name"]];
+            extras.Select(static extra => extra.ToString()).Should().Equal("UTC", "/jwt", "jwt", "more");
+        }
+
+        Fields(set["template"]["spec"]["topologySpreadConstraints"][1]).Should().Contain("topologyKey", "topology.kubernetes.io/zone").And.Contain("whenUnsatisfiable", "DoNotSchedule");
+        var service = objects["Service/kvstore"];
+        Fields(service["spec"]).Should().Contain("type", "NodePort").And.Contain("externalTrafficPolicy", "Local");
+        (service["spec"]["ports"][0]["nodePort"].ToString(), service["metadata"]["annotations"]["lb"].ToString()).Should().Be(("30379", "internal"));
+    }
+
+    [Fact]
+    public async Task NetworkPolicy_AdmitsOnlyMembersToThePeerPort_AndTheJobsAsClients()
+    {
+        var objects = await RenderAsync("kvstore", Everything);
+        string[] Admitted(string port) =>
+        [
+            .. ((YamlSequenceNode)objects["NetworkPolicy/kvstore"]["spec"]["ingress"]).Where(rule => ((YamlSequenceNode)rule["ports"]).Any(open => open["port"].ToString() == port))
+                .SelectMany(static rule => (YamlSequenceNode)rule["from"]).Select(static peer => peer.AllNodes.Last().ToString()),
+        ];
+        Admitted("2380").Should().Equal("kvstore");
+        Admitted("2379").Should().Equal("kvstore", objects["Job/kvstore-start"]["spec"]["template"]["metadata"]["labels"]["app.kubernetes.io/name"].ToString(), "shop");
+    }
+
+    [Fact]
+    public async Task Members_CanDoWithoutRootsKey_AndWithoutAFixedUser()
+    {
+        var pod = (await RenderAsync("kvstore", $"--set={NoKeys},tls.clientInMembers=false,randomUser=true"))["StatefulSet/kvstore"]["spec"]["template"]["spec"];
+        pod.ToString().Should().NotContainAny("kvstore-client", "/certs/client", "10379");
+    }
+
+    [Theory]
+    [InlineData("nameOverride=store", "shop-store")]
+    [InlineData("nameOverride=shop", "shop")]
+    [InlineData("nameOverride=store,fullnameOverride=etcd", "etcd")]
+    public async Task Overrides_NameAllObjects(string values, string name) => (await RenderAsync("shop", $"--set={NoKeys},{values}")).Keys
+        .Should().Contain($"StatefulSet/{name}").And.OnlyContain(key => key.Contains($"/{name}") && !key.Contains("kvstore"));
 
     [Fact]
     public async Task OwnCertificates_HaveTheNameOfThePeerPort_OnlyForMembers()
@@ -144,6 +201,11 @@ public sealed class HelmChartTests
     [InlineData("tls.serverSecret=mine", "need tls.source: secret")]
     [InlineData("tls.source=cert-manager", "tls.issuer.name")]
     [InlineData("archive.url=file:///archive", "archive.claimName")]
+    [InlineData("fullnameOverride=my.store", "must begin with a letter")]
+    [InlineData("podLabels.app\\.kubernetes\\.io/name=x", "selects the members")]
+    [InlineData("extraEnv[0].name=ETCD_NAME", "remove ETCD_NAME from extraEnv")]
+    [InlineData("backup.schedule=@daily", "needs backup.claimName")]
+    [InlineData("service.tpye=NodePort", "tpye")]
     [InlineData("settings.ETCD_DATA_DIR=/tmp", "remove ETCD_DATA_DIR")]
     [InlineData("settings.ETCD_INITIAL_CLUSTER_STATE=new", "remove ETCD_INITIAL_CLUSTER_STATE")]
     public async Task WrongValue_IsRefused(string value, string reason)
@@ -158,6 +220,10 @@ public sealed class HelmChartTests
         ((YamlSequenceNode)owner["spec"]["template"]["spec"]["containers"][0]["env"]).Cast<YamlMappingNode>()
             .Where(static variable => variable["name"].ToString().StartsWith("ETCD_", StringComparison.Ordinal) && variable.Children.ContainsKey("value"))
             .ToDictionary(static variable => variable["name"].ToString(), static variable => variable["value"].ToString());
+
+    private static YamlNode Named(YamlNode list, string name) => ((YamlSequenceNode)list).Single(item => item["name"].ToString() == name);
+
+    private static Dictionary<string, string> Fields(YamlNode map) => ((YamlMappingNode)map).ToDictionary(static field => field.Key.ToString(), static field => field.Value.ToString());
 
     private static bool IsFlag(string variable) => ServerOptions.Flags.Find(variable["ETCD_".Length..].ToLowerInvariant().Replace('_', '-')) is not null;
 

@@ -1,21 +1,31 @@
 #!/usr/bin/env bash
-# Runs inside a single node after `kubeadm init`, and lets it run ordinary pods: a pod network, the cluster's DNS, and volumes.
-# The node needs coredns in its PATH, and the sysctl net.ipv4.ip_forward=1. Nothing leads out of it.
+# Runs inside each node after `kubeadm init` or `join`, the first node last, and lets them run ordinary pods. Nothing leads out of the nodes.
+#
+#   pods.sh 4|6    makes a pod network of this IP version. On the first node, also makes the cluster's DNS, and volumes in /var/volumes.
+#
+# The first node needs coredns in its PATH. All need forwarding switched on, and the same folder at /var/volumes.
 set -euo pipefail
 export KUBECONFIG=/etc/kubernetes/admin.conf
-readonly DNS=10.96.0.10 VOLUMES=12
+readonly VOLUMES=12 NODES=3 NUMBER=${HOSTNAME#node}
+case $1 in
+  4) readonly DNS=10.96.0.10 SUBNET=10.244.N.0/24 ADDRESS=10.0.0.N ;;
+  6) readonly DNS=fd00:96::a SUBNET=fd00:244:N::/64 ADDRESS=fd00::N ;;
+esac
 
-cat >/etc/cni/net.d/10-pods.conflist <<'JSON'
+cat >/etc/cni/net.d/10-pods.conflist <<JSON
 {"cniVersion": "0.4.0", "name": "pods",
- "plugins": [{"type": "bridge", "bridge": "pods", "isDefaultGateway": true, "ipam": {"type": "host-local", "subnet": "10.244.0.0/24"}}]}
+ "plugins": [{"type": "bridge", "bridge": "pods", "isDefaultGateway": true, "ipam": {"type": "host-local", "subnet": "${SUBNET/N/$NUMBER}"}}]}
 JSON
+for ((n = 1; n <= NODES; n++)); do [ $n = "$NUMBER" ] || ip route add "${SUBNET/N/$n}" via "${ADDRESS/N/$n}"; done
+echo "nameserver $DNS" >/etc/resolv.conf
+[ "$NUMBER" = 1 ] || exit 0
 
 # The kubelet gives pods this address. Without kube-proxy it is no Service, but an address of the node.
-ip address add $DNS/32 dev lo
+ip address add "$DNS" dev lo
 cat >/etc/Corefile <<TXT
 . {
   bind $DNS
-  kubernetes cluster.local in-addr.arpa {
+  kubernetes cluster.local in-addr.arpa ip6.arpa {
     kubeconfig $KUBECONFIG
   }
 }

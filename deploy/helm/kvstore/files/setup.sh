@@ -1,15 +1,16 @@
 #!/bin/sh
 # The chart's jobs run this in the server's image, which has little more than a shell and kvctl. It can be run again at any point.
 #
-#   setup.sh before-rollback SIZE    fails if the cluster answers, and has another number of members
-#   setup.sh before-upgrade SIZE     also fails if the cluster answers, and a member is down
+#   setup.sh before-upgrade SIZE     fails if the cluster answers, and has another number of members or one that is down
+#   setup.sh before-rollback SIZE    the same
 #   setup.sh start SIZE [USER ROLE COUNT [ACCESS PREFIX]...]...
 #                                    waits for all members; then makes the users, and switches authentication on
 #
 # Each task first fails if a member could not start with this image, these variables and these certificates.
 # A user's role is named helm.USER.HASH after its permissions. So new permissions are a new role, which is complete before the old one goes.
 set -euf
-readonly PASSWORDS=/passwords START_ATTEMPTS=600 HEALTH_ATTEMPTS=10
+readonly PASSWORDS=/passwords START_ATTEMPTS=600 HEALTH_ATTEMPTS=10 NEWLINE='
+'
 # Hashing a password takes seconds on a busy node.
 export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=30s
 
@@ -39,7 +40,7 @@ check_health() {
     others=${others#*,}
     until KVCTL_ENDPOINTS=$endpoint KVCTL_DIAL_TIMEOUT=2s KVCTL_COMMAND_TIMEOUT=5s kvctl get health >/dev/null 2>&1; do
       [ $((attempt += 1)) -lt "$HEALTH_ATTEMPTS" ] ||
-        die "the member at $endpoint is down, so a restart of another could stop the cluster. Repair it first, or upgrade with --no-hooks"
+        die "the member at $endpoint is down, so a restart of another could stop the cluster. $remedy"
       sleep 1
     done
   done
@@ -57,8 +58,8 @@ TXT
 
 read_password() {
   password=$(cat "$PASSWORDS/$1") || die "the Secret with the passwords has no key $1"
-  # kvctl reads one word from its input.
-  case $password in '' | *[[:space:]]*) die "the password of $1 is empty or contains white space" ;; esac
+  # kvctl reads one line from its input, and drops white space at its ends.
+  case $password in '' | [[:space:]]* | *[[:space:]] | *"$NEWLINE"*) die "the password of $1 is empty, has several lines, or begins or ends with white space" ;; esac
 }
 
 as_user() { user=$1; shift; KVCTL_USER=$user KVCTL_PASSWORD=$password kvctl "$@"; }
@@ -108,20 +109,19 @@ $roles
 TXT
 }
 
-task=$1 size=$2 advice=
+task=$1 size=$2 advice='' remedy="Repair it first, or upgrade with --no-hooks"
 shift 2
-[ "$task" != before-rollback ] || advice=". Helm now refuses upgrades: roll back to the revision that 'helm history' shows as deployed"
+[ "$task" != before-rollback ] || remedy="Use 'members.sh rollback', which replaces that member first" \
+  advice=". Helm now refuses upgrades: roll back to the revision that 'helm history' shows as deployed"
 check_settings
 if [ "$task" != start ]; then
-  if ! list_members "$size"; then echo "the members were not checked"
-  elif [ "$task" = before-upgrade ]; then check_health
-  fi
+  if list_members "$size"; then check_health; else echo "the members were not checked"; fi
   exit
 fi
 
 attempt=0
 until list_members "$size" && [ "$members" = "${members#*, unstarted, }" ] && kvctl get health >/dev/null; do
-  [ $((attempt += 1)) -lt "$START_ATTEMPTS" ] || die "the cluster has not started; read the logs of its pods"
+  [ $((attempt += 1)) -lt "$START_ATTEMPTS" ] || die "the cluster has not started; read the logs of its pods. If one is Pending for want of a node, see spread.shareNodes"
   sleep 1
 done
 echo "all $size members have started"

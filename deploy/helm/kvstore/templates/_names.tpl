@@ -3,9 +3,12 @@ The name of the objects, and the value of the label that selects them (ADR 0052)
 names of pods and jobs need room after it. members.sh uses NAME-restore. A name that had to be changed gets a hash, so that releases stay apart.
 */}}
 {{- define "kvstore.name" -}}
-{{- $name := ternary .Release.Name (print .Release.Name "-kvstore") (contains "kvstore" .Release.Name) -}}
+{{- $base := .Values.nameOverride | default "kvstore" -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-" $base) (contains $base .Release.Name)) -}}
 {{- if and (regexMatch "^[a-z][-a-z0-9]{0,44}$" $name) (not (hasSuffix "-restore" $name)) -}}
 {{- $name -}}
+{{- else if or .Values.fullnameOverride .Values.nameOverride -}}
+{{- fail (printf "the name %s must begin with a letter, have at most 45 letters, digits and hyphens, and not end in -restore; set fullnameOverride" $name) -}}
 {{- else -}}
 kvstore-{{ .Release.Name | replace "." "-" | trunc 28 }}-{{ sha256sum .Release.Name | trunc 8 }}
 {{- end -}}
@@ -20,7 +23,29 @@ kvstore-{{ .Release.Name | replace "." "-" | trunc 28 }}-{{ sha256sum .Release.N
 {{- if .Values.plainManifests -}}
 {{- include "kvstore.selector" . -}}
 {{- else -}}
-{{- dict "app.kubernetes.io/name" (include "kvstore.name" .) "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/part-of" "kvstore" | toJson -}}
+{{- $own := dict "app.kubernetes.io/name" (include "kvstore.name" .) "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/part-of" "kvstore" -}}
+{{- include "kvstore.merged" (list $own .Values.commonLabels) -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+A list of maps as one, in JSON. A later map replaces whole fields, also by false or 0, which Helm's own merge would pass over.
+A map may be missing: `helm upgrade --reuse-values` does not bring the defaults of values that an older chart lacked.
+*/}}
+{{- define "kvstore.merged" -}}
+{{- $all := dict -}}
+{{- range $map := . -}}
+{{- range $field, $value := $map -}}
+{{- $_ := set $all $field $value -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $all -}}
+{{- end -}}
+
+{{/* The client URLs of all members, with commas. */}}
+{{- define "kvstore.endpoints" -}}
+{{- range until (int .Values.size) -}}
+{{ if . }},{{ end }}https://{{ include "kvstore.name" $ }}-{{ . }}.{{ include "kvstore.peersDomain" $ }}:2379
 {{- end -}}
 {{- end -}}
 

@@ -3,13 +3,10 @@
 automountServiceAccountToken: false
 # A service named etcd would otherwise add variables that look like flags.
 enableServiceLinks: false
+{{- $user := ternary dict (dict "runAsUser" 10379 "runAsGroup" 10379 "fsGroup" 10379) (.Values.randomUser | default false) }}
+{{- $security := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 10379
-  runAsGroup: 10379
-  fsGroup: 10379
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+  {{- include "kvstore.merged" (list $user $security .Values.podSecurityContext) | fromJson | toYaml | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
 {{- range . }}
@@ -24,10 +21,45 @@ imagePullSecrets:
 {{- end -}}
 
 {{- define "kvstore.containerSecurity" -}}
+{{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+  {{- include "kvstore.merged" (list $security .Values.securityContext) | fromJson | toYaml | nindent 2 }}
+{{- end -}}
+
+{{/* Not the members' name, or their Services would lead to a job. */}}
+{{- define "kvstore.jobMetadata" -}}
+labels: {{ include "kvstore.merged" (list .Values.commonLabels .Values.podLabels (dict "app.kubernetes.io/name" (print (include "kvstore.name" .) ".job"))) }}
+annotations: {{ include "kvstore.merged" (list .Values.podAnnotations (.Values.jobs).podAnnotations) }}
+{{- end -}}
+
+{{- define "kvstore.jobResources" -}}
+resources: {{ (.Values.jobs).resources | default (fromYaml "{requests: {cpu: 100m, memory: 32Mi}, limits: {memory: 256Mi}}") | toJson }}
+{{- end -}}
+
+{{/* Continues a list with the items of a value. */}}
+{{- define "kvstore.items" -}}
+{{- range . }}
+- {{ toJson . }}
+{{- end }}
+{{- end -}}
+
+{{/*
+A node that is drained has a taint. If the scheduler leaves tainted nodes out (Honor), the evicted member joins another one on its node, and
+stays there. If it counts them (Ignore), members share no node as long as a tainted one is empty, as that of a control plane always is.
+So a release that has always shared nodes keeps Honor, or its upgrade would leave a member without a node.
+*/}}
+{{- define "kvstore.taintsPolicy" -}}
+{{- $name := include "kvstore.name" . -}}
+{{- $shares := (.Values.spread).shareNodes -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "template" "spec" "topologySpreadConstraints" list -}}
+{{- if and (kindIs "invalid" $shares) $running (eq (get (first $running) "nodeTaintsPolicy") "Honor") -}}
+{{- $nodes := list -}}
+{{- range until (int .Values.size) -}}
+{{- $nodes = append $nodes (lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "spec" "nodeName" "") -}}
+{{- end -}}
+{{- $shares = lt (len (uniq (compact $nodes))) (int .Values.size) -}}
+{{- end -}}
+{{- if $shares }}Honor{{ else }}Ignore{{ end -}}
 {{- end -}}
 
 {{- define "kvstore.clientFiles" -}}

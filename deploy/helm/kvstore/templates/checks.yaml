@@ -46,6 +46,22 @@
 {{- end -}}
 {{- end -}}
 
+{{- range .Values.extraEnv -}}
+{{- if or (regexMatch $own .name) (regexMatch "^(NAMESPACE|FURTHER_MEMBERS|KVCTL_(ENDPOINTS|CACERT|CERT|KEY))$" .name) (hasKey $.Values.settings .name) -}}
+{{- fail (printf "remove %s from extraEnv: the chart or its settings decide it" .name) -}}
+{{- end -}}
+{{- end -}}
+
+{{- range $labels := list .Values.commonLabels .Values.podLabels (.Values.service).labels -}}
+{{- if hasKey ($labels | default dict) "app.kubernetes.io/name" -}}
+{{- fail "the label app.kubernetes.io/name selects the members; to change it in a new release, set fullnameOverride" -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and (.Values.backup).schedule (not .Values.backup.claimName) -}}
+{{- fail "backup.schedule needs backup.claimName: a claim for the files" -}}
+{{- end -}}
+
 {{- $claims := 0 -}}
 {{- range until 9 -}}
 {{- if lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name .) -}}
@@ -62,6 +78,17 @@
 {{- fail (printf "a cluster %s has existed here, and its volumes are gone. To start an empty one, run: kubectl -n %s delete configmap %s-members" $name $namespace $name) -}}
 {{- else if and $members (ne (int $members) (int .Values.size)) -}}
 {{- fail (printf "size is %d, but the cluster has %d members. Set size to %d; to change the members, run this first: STATEFULSET=%s members.sh scale %d" (int .Values.size) $members $members $name (int .Values.size)) -}}
+{{- end -}}
+
+{{- if not $set -}}
+{{- range (lookup "apps/v1" "StatefulSet" $namespace "").items -}}
+{{- $notes := .metadata.annotations | default dict -}}
+{{- if and (hasKey $notes "kvstore/storage") (eq (get $notes "meta.helm.sh/release-name") $.Release.Name) (has (get $notes "kvstore/chart") (list "" $.Chart.Name)) -}}
+{{- fail (printf "the cluster is named %s, and the name %s would put an empty one in its place. Set fullnameOverride to %s" .metadata.name $name .metadata.name) -}}
+{{- end -}}
+{{- end -}}
+{{- else if eq (dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $set | int) 99 -}}
+{{- fail "an unfinished 'members.sh rollback' holds all restarts back, so this upgrade would not reach the members. Run it again" -}}
 {{- end -}}
 
 {{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}

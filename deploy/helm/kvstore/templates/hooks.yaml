@@ -1,9 +1,4 @@
 {{- $name := include "kvstore.name" . -}}
-{{- $endpoints := list -}}
-{{- range until (int .Values.size) -}}
-{{- $endpoints = append $endpoints (printf "https://%s-%d.%s:2379" $name . (include "kvstore.peersDomain" $)) -}}
-{{- end -}}
-
 {{- $users := list -}}
 {{- range $user, $prefixes := .Values.auth.users -}}
 {{- $users = concat $users (list $user (printf "helm.%s.%s" $user (toJson $prefixes | sha256sum | trunc 12)) (len $prefixes | toString)) -}}
@@ -30,13 +25,13 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 4
+  activeDeadlineSeconds: {{ ($.Values.jobs).deadlineSeconds | default 1800 | int }}
   podFailurePolicy:
     rules:
       - {action: FailJob, onExitCodes: {operator: In, values: [78]}}
   template:
     metadata:
-      # Not the members' label, or their Services would lead here.
-      labels: {app.kubernetes.io/name: {{ $name }}.job}
+      {{- include "kvstore.jobMetadata" $ | nindent 6 }}
     spec:
       restartPolicy: Never
       terminationGracePeriodSeconds: 1
@@ -49,16 +44,18 @@ spec:
             {{- range concat (list "sh" "-c" ($.Files.Get "files/setup.sh") "setup.sh" $task (int $.Values.size | toString)) (ternary $users list $hasUsers) }}
             - {{ include "kvstore.text" . }}
             {{- end }}
+          {{- with $.Values.extraEnvFrom }}
+          envFrom: {{ toJson . }}
+          {{- end }}
           env:
             - {name: TLS_SOURCE, value: {{ $.Values.tls.source }}}
             - {name: ETCD_NAME, value: {{ $name }}-0}
             - {name: FURTHER_MEMBERS, value: {{ include "kvstore.furtherMembers" $ | toJson }}}
             {{- include "kvstore.memberFlags" $ | nindent 12 }}
-            - {name: KVCTL_ENDPOINTS, value: {{ join "," $endpoints | toJson }}}
+            - {name: KVCTL_ENDPOINTS, value: {{ include "kvstore.endpoints" $ | toJson }}}
             {{- include "kvstore.clientFiles" $ | nindent 12 }}
-          resources:
-            requests: {cpu: 100m, memory: 32Mi}
-            limits: {memory: 256Mi}
+            {{- include "kvstore.items" $.Values.extraEnv | indent 12 }}
+          {{- include "kvstore.jobResources" $ | nindent 10 }}
           {{- include "kvstore.containerSecurity" $ | nindent 10 }}
           volumeMounts:
             - {name: empty, mountPath: /var/lib/kvstore}
@@ -74,6 +71,7 @@ spec:
             {{- if $hasUsers }}
             - {name: passwords, mountPath: /passwords, readOnly: true}
             {{- end }}
+            {{- include "kvstore.items" $.Values.extraVolumeMounts | indent 12 }}
       volumes:
         - name: empty
           emptyDir: {}
@@ -89,6 +87,7 @@ spec:
         - name: passwords
           secret: {secretName: {{ include "kvstore.passwordSecret" $ | toJson }}, defaultMode: 0440, optional: true}
         {{- end }}
+        {{- include "kvstore.items" $.Values.extraVolumes | indent 8 }}
 {{- end }}
 {{- /* Helm deletes a hook before it creates it, so an interrupted upgrade could lose the record. */}}
 {{- if not (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-members")) }}

@@ -19,8 +19,19 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
+  {{- $service := .Values.service | default dict }}
+  {{- if $service.labels }}
+  labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) $service.labels) }}
+  {{- else }}
   labels: {{ include "kvstore.labels" . }}
+  {{- end }}
+  {{- with $service.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- range $field, $value := omit $service "labels" "annotations" "nodePort" }}
+  {{ $field }}: {{ toJson $value }}
+  {{- end }}
   selector: {{ include "kvstore.selector" . }}
   ports:
-    - {name: client, port: 2379}
+    - {name: client, port: 2379{{ with $service.nodePort }}, nodePort: {{ int . }}{{ end }}}

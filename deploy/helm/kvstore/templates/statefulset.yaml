@@ -1,5 +1,6 @@
 {{- $name := include "kvstore.name" . -}}
 {{- $archive := ternary .Values.archive dict (ne .Values.archive.url "") -}}
+{{- $hasClient := ne (toString .Values.tls.clientInMembers) "false" -}}
 {{- if .Values.plainManifests -}}
 # Three members with TLS. docs/reference/manifests.md shows how to make the two secrets, and how to scale, repair and upgrade the cluster.
 {{ end -}}
@@ -9,7 +10,7 @@ metadata:
   name: {{ $name }}
   labels: {{ include "kvstore.labels" . }}
   {{- if not .Values.plainManifests }}
-  annotations: {kvstore/storage: {{ include "kvstore.storage" . | toJson }}}
+  annotations: {kvstore/storage: {{ include "kvstore.storage" . | toJson }}, kvstore/chart: {{ toJson .Chart.Name }}}
   {{- end }}
 spec:
   serviceName: {{ $name }}-peers
@@ -21,7 +22,11 @@ spec:
     matchLabels: {{ include "kvstore.selector" . }}
   template:
     metadata:
+      {{- if .Values.podLabels }}
+      labels: {{ include "kvstore.merged" (list (include "kvstore.labels" . | fromYaml) .Values.podLabels) }}
+      {{- else }}
       labels: {{ include "kvstore.labels" . }}
+      {{- end }}
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
@@ -31,14 +36,25 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
       {{- end }}
-      # Each member gets its own node. Members share one only if there are too few nodes.
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}
+        {{- range . }}
+        - {{ include "kvstore.merged" (list (dict "labelSelector" (dict "matchLabels" (include "kvstore.selector" $ | fromYaml))) .) }}
+        {{- end }}
+        {{- else }}
+        # Each member gets its own node, and waits while that is drained. With Honor, members also share nodes if the others have taints.
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
+          nodeTaintsPolicy: {{ include "kvstore.taintsPolicy" . }}
           labelSelector:
             matchLabels: {{ include "kvstore.selector" . }}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" ((.Values.spread).requireZones | default false) }}
+          labelSelector:
+            matchLabels: {{ include "kvstore.selector" . }}
+        {{- end }}
       containers:
         - name: kvstore
           image: {{ include "kvstore.image" . }}
@@ -50,6 +66,7 @@ spec:
             {{- with $archive.credentialsSecret }}
             - secretRef: {name: {{ toJson . }}}
             {{- end }}
+            {{- include "kvstore.items" .Values.extraEnvFrom | indent 12 }}
           env:
             - name: ETCD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -57,10 +74,13 @@ spec:
             # The container's memory limit, in bytes. A member also finds it by itself; older releases need to be told.
             - {name: ETCD_MEMORY_BYTES, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
             - {name: KVCTL_ENDPOINTS, value: "https://127.0.0.1:2379"}
+            {{- if $hasClient }}
             {{- include "kvstore.clientFiles" . | nindent 12 }}
+            {{- end }}
             {{- if $archive.caSecret }}
             - {name: SSL_CERT_DIR, value: /certs/archive}
             {{- end }}
+            {{- include "kvstore.items" .Values.extraEnv | indent 12 }}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -85,12 +105,18 @@ spec:
             # Three members fit on one small node. For production, request a whole processor and as much memory as the limit.
             {{- end }}
             {{- toYaml .Values.resources | nindent 12 }}
+          # A member reads its memory limit once.
+          resizePolicy:
+            - {resourceName: memory, restartPolicy: RestartContainer}
+            - {resourceName: cpu, restartPolicy: NotRequired}
           {{- include "kvstore.containerSecurity" . | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvstore}
             - {name: tmp, mountPath: /tmp}
             - {name: server-certs, mountPath: /certs/server, readOnly: true}
+            {{- if $hasClient }}
             - {name: client-certs, mountPath: /certs/client, readOnly: true}
+            {{- end }}
             {{- if $archive.keySecret }}
             - {name: archive-key, mountPath: /keys, readOnly: true}
             {{- end }}
@@ -100,13 +126,16 @@ spec:
             {{- if $archive.claimName }}
             - {name: archive, mountPath: /archive}
             {{- end }}
+            {{- include "kvstore.items" .Values.extraVolumeMounts | indent 12 }}
       volumes:
         - name: tmp
           emptyDir: {}
         - name: server-certs
           secret: {secretName: {{ include "kvstore.serverSecret" . | toJson }}, defaultMode: 0440}
+        {{- if $hasClient }}
         - name: client-certs
           secret: {secretName: {{ include "kvstore.clientSecret" . | toJson }}, defaultMode: 0440}
+        {{- end }}
         {{- with $archive.keySecret }}
         - name: archive-key
           secret: {secretName: {{ toJson . }}, defaultMode: 0440}
@@ -119,6 +148,7 @@ spec:
         - name: archive
           persistentVolumeClaim: {claimName: {{ toJson . }}}
         {{- end }}
+        {{- include "kvstore.items" .Values.extraVolumes | indent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -36,7 +36,8 @@ internal sealed class Node(int number) : IAsyncDisposable
     }
 
     /// <summary>Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.</summary>
-    public async Task<string> InitAsync()
+    /// <param name="address">The API server's, if it is not <see cref="Address"/>.</param>
+    public async Task<string> InitAsync(string? address = null)
     {
         await ShellAsync($$"""
             echo "kubernetesVersion: $(kubeadm version -o short)" >> kubeadm.yaml
@@ -44,7 +45,8 @@ internal sealed class Node(int number) : IAsyncDisposable
             {{await File.ReadAllTextAsync(Path.Combine(Scripts, "settings.yaml"))}}---
             apiVersion: kubeadm.k8s.io/v1beta4
             kind: InitConfiguration
-            nodeRegistration: {ignorePreflightErrors: [{{IgnoredChecks}}]}
+            localAPIEndpoint: {advertiseAddress: "{{address ?? Address}}"}
+            nodeRegistration: {ignorePreflightErrors: [{{IgnoredChecks}}], kubeletExtraArgs: [{name: node-ip, value: "{{address ?? Address}}"}]}
             YAML
             """);
         return await RunBlockAsync("init");

@@ -1,0 +1,167 @@
+using KvStore.Testing;
+using static KvStore.Machines.Tests.ChartCluster;
+
+namespace KvStore.Machines.Tests;
+
+/// <summary>The chart on three real nodes, with a writer. It begins as the chart of the release 4a0f3bc5, which runs today's image.</summary>
+[Collection(nameof(KubeadmTests))]
+public sealed class HelmNodesTests : IAsyncDisposable
+{
+    /// <summary>The blocks of the guide that only this class runs.</summary>
+    internal static readonly string[] OwnBlocks = ["backup-values", "restore"];
+
+    private const string Policy = "kubectl get statefulset kvstore -o 'jsonpath={.spec.template.spec.topologySpreadConstraints[0].nodeTaintsPolicy}'";
+    private const string NodeOf = """node_of() { kubectl get pod kvstore-$1 -o 'jsonpath={.spec.nodeName}'; }""" + "\n";
+
+    private readonly ChartCluster _cluster = new(nodes: 3);
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task Drains_AndFailedUpgrades_KeepTheMajority_AndABackupOfTheCronJobComesBack()
+    {
+        await _cluster.StartAsync();
+        await InstallEarlierChartAsync();
+        await _cluster.StartWriterAsync();
+        await ShellAsync("""kubectl get statefulset kvstore --watch -o 'jsonpath={.status.readyReplicas}{"\n"}' > ready 2> /dev/null < /dev/null &""");
+
+        (await DrainAsync("Running")).Should().HaveCount(2, "the earlier chart lets the evicted member join another");
+        await UpgradeAsync();
+        (await DrainAsync("Pending")).Should().HaveCount(3);
+        await RollBackAsync();
+        await ResizeAsync();
+
+        (await ShellAsync("sort -u ready")).Should().Be("2\n3\n");
+        var acknowledged = await _cluster.AcknowledgedAsync();
+        (await _cluster.StoredAsync()).Should().Contain(acknowledged);
+        await RestoreAsync(acknowledged);
+        await RollBackWithoutTheScriptAsync();
+        _cluster.BlocksRun.Should().Contain("restore");
+    }
+
+    private async Task InstallEarlierChartAsync()
+    {
+        using var folder = new TempFolder();
+        await Host.RunAsync("git", ["-C", Checkout.Root, "archive", "--output", folder.Combine("earlier.tar"), "4a0f3bc5", "deploy"]);
+        await Podman.CommandAsync("cp", folder.Combine("earlier.tar"), $"{_cluster.First.Container}:/root/");
+        await ShellAsync($"""
+            cat > values.yaml <<'YAML'
+            {Blocks["values"]}YAML
+            tar -xf earlier.tar; tar -xzf $chart kvstore/members.sh
+            kubectl config set-context --current --namespace kvstore
+            helm install kvstore deploy/helm/kvstore --values values.yaml --set image.tag=$VERSION --wait --timeout 8m
+            """);
+    }
+
+    /// <summary>Returns the nodes of the members after the drained one is back.</summary>
+    private async Task<string[]> DrainAsync(string phaseMeanwhile)
+    {
+        await ShellAsync("""
+            pod=$(kubectl get pods -l app.kubernetes.io/name=kvstore --field-selector spec.nodeName=node3 -o name); echo $pod > evicted
+            kubectl drain node3 --timeout 5m
+            """);
+        await _cluster.First.UntilAsync(phaseMeanwhile == "Pending" ? "kubectl get $(cat evicted) -o yaml | grep 'topology spread'" : "kubectl get $(cat evicted) | grep 1/1");
+        (await ShellAsync("kubectl get $(cat evicted) -o 'jsonpath={.status.phase}'")).Should().Be(phaseMeanwhile);
+        await _cluster.UntilWrittenAsync();
+        await ShellAsync("kubectl uncordon node3; kubectl rollout status statefulset/kvstore");
+        return [.. (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.nodeName}'")).Split(' ').Distinct()];
+    }
+
+    /// <summary>With the earlier values, and then with new ones. The user and the group are those that OpenShift would set.</summary>
+    private async Task UpgradeAsync()
+    {
+        await _cluster.BlockAsync("upgrade");
+        (await ShellAsync(Policy)).Should().Be("Honor", "members shared a node before the upgrade");
+        await ShellAsync($$"""
+            kubectl create -f - <<'YAML'
+            apiVersion: v1
+            kind: PersistentVolumeClaim
+            metadata: {name: backups}
+            spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+            YAML
+            cat >> values.yaml <<'YAML'
+            {{Blocks["backup-values"].Replace("0 * * * *", "* * * * *").Replace("168", "2")}}randomUser: true
+            podSecurityContext: {runAsUser: 1000650000, fsGroup: 1000650000}
+            networkPolicy: {enabled: true}
+            commonLabels: {team: shop}
+            YAML
+            """);
+        await _cluster.BlockAsync("upgrade");
+        (await ShellAsync(Policy)).Should().Be("Ignore");
+        (await ShellAsync("kubectl exec kvstore-0 -- cat /proc/1/status")).Should().Contain("Uid:\t1000650000");
+    }
+
+    /// <summary>Only the last member's node has the new image. So that member is upgraded, and the next one stays down.</summary>
+    private async Task FailAnUpgradeAsync()
+    {
+        var last = await ShellAsync(NodeOf + "node_of 2");
+        await _cluster.Nodes.Single(node => node.Name == last).ShellAsync("ctr -n k8s.io images tag --force localhost/kvstore:$VERSION localhost/kvstore:rare");
+        await ShellAsync($"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=rare,image.pullPolicy=Never");
+        await _cluster.First.UntilAsync("kubectl get pod kvstore-1 | grep ErrImageNeverPull");
+    }
+
+    private async Task RollBackAsync()
+    {
+        await FailAnUpgradeAsync();
+        await _cluster.RefusedAsync("helm rollback kvstore $(cat good)", "members.sh rollback");
+        await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
+        await ShouldRunTheReleaseAsync();
+    }
+
+    /// <summary>What the script is for: Kubernetes alone stops a sound member, or with the feature gate replaces none.</summary>
+    private async Task RollBackWithoutTheScriptAsync()
+    {
+        const string RollBack = """
+            helm rollback kvstore $(cat good) --no-hooks
+            kubectl wait statefulset/kvstore --timeout 3m --for "jsonpath={.status.observedGeneration}=$(kubectl get statefulset kvstore -o 'jsonpath={.metadata.generation}')"
+            """;
+        await FailAnUpgradeAsync();
+        var before = (await ShellAsync(Pods)).Split(' ');
+        await ShellAsync(RollBack);
+        await _cluster.First.UntilAsync($"kubectl get pod kvstore-2 -o yaml | grep -e deletionTimestamp -e \"image: localhost/kvstore:$VERSION\"");
+        (await ShellAsync("kubectl get pod kvstore-1 -o 'jsonpath={.metadata.uid}'")).Should().Be(before[1]);
+        await ShouldRunTheReleaseAsync();
+
+        await ShellAsync("sed -i '/--leader-elect/a\\    - --feature-gates=MaxUnavailableStatefulSet=true' $K/manifests/kube-controller-manager.yaml");
+        await _cluster.First.UntilAsync("pgrep -f '^kube-controller-manager.*MaxUnavailable'");
+        await FailAnUpgradeAsync();
+        var stuck = await ShellAsync(Pods);
+        await ShellAsync(RollBack);
+        (await ShellAsync($"kubectl get pod kvstore-{{0,1,2}} -o 'jsonpath={{.items[*].metadata.deletionTimestamp}}'; {Pods}")).Should().Be(stuck);
+        await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
+        await ShouldRunTheReleaseAsync();
+    }
+
+    private async Task ShouldRunTheReleaseAsync()
+    {
+        await ShellAsync("kubectl rollout status statefulset/kvstore");
+        (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.containers[0].image}'")).Split(' ').Should().AllBe(Release.Image);
+        await _cluster.UntilWrittenAsync();
+    }
+
+    private async Task ResizeAsync()
+    {
+        await ShellAsync("""kubectl patch pod kvstore-2 --subresource resize --patch 'spec: {containers: [{name: kvstore, resources: {limits: {memory: 1Gi}}}]}'""");
+        await _cluster.First.UntilAsync("""
+            curl -fsS http://kvstore-2.kvstore-peers.kvstore.svc.cluster.local:2381/metrics | awk '/^kvstore_memory_budget_bytes/ { print $2 / 2^20 }' | grep -x 1024
+            """.Trim());
+        await ShellAsync("kubectl rollout status statefulset/kvstore");
+    }
+
+    private async Task RestoreAsync(string[] acknowledged)
+    {
+        const string Files = "/var/volumes/*/kvstore/*.db";
+        // The second backup from now on has begun after all those writes.
+        await ShellAsync("touch now");
+        await _cluster.First.UntilAsync($"[ $(find {Files} -newer now | wc -l) = 2 ] && [ $(ls {Files} | wc -l) = 2 ]");
+        await ShellAsync("""kubectl patch cronjob kvstore-backup --patch 'spec: {suspend: true}'""");
+        await _cluster.First.UntilAsync("""[ -z "$(kubectl get cronjob kvstore-backup -o 'jsonpath={.status.active}')" ]""");
+        await ShellAsync("outside client del --prefix /load/");
+        await _cluster.RefusedAsync("BACKUP=other.db bash kvstore/members.sh fetch backup.db", "there is no backup 'other.db'");
+        await _cluster.BlockAsync("restore");
+        (await _cluster.StoredAsync()).Should().Contain(acknowledged);
+        await _cluster.UntilWrittenAsync();
+    }
+
+    private Task<string> ShellAsync(string commands) => _cluster.ShellAsync(commands);
+}
