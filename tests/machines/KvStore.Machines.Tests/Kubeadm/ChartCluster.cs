@@ -29,7 +29,7 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 
         """;
 
-    private readonly TempFolder _volumes = new();
+    private readonly TestFolder _volumes = new();
 
     public static Dictionary<string, string> Blocks { get; } = ShellText.BlocksOf("docs/operate/kubernetes.md");
 

@@ -41,7 +41,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
 
     private async Task InstallEarlierChartAsync()
     {
-        using var folder = new TempFolder();
+        using var folder = new TestFolder();
         await Host.RunAsync("git", ["-C", Checkout.Root, "archive", "--output", folder.Combine("earlier.tar"), "4a0f3bc5", "deploy"]);
         await Podman.CommandAsync("cp", folder.Combine("earlier.tar"), $"{_cluster.First.Container}:/root/");
         await ShellAsync($"""
@@ -77,7 +77,10 @@ public sealed class HelmNodesTests : IAsyncDisposable
             apiVersion: v1
             kind: PersistentVolumeClaim
             metadata: {name: backups}
-            spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+            spec:
+              accessModes: [ReadWriteOnce]
+              resources:
+                requests: {storage: 1Gi}
             YAML
             cat >> values.yaml <<'YAML'
             {{Blocks["backup-values"].Replace("0 * * * *", "* * * * *").Replace("168", "2")}}randomUser: true
