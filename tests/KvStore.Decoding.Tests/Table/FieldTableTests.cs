@@ -41,7 +41,8 @@ public sealed class FieldTableTests
     {
         string[] simple = ["string", "bytes", "bool", "int", "double", "time", "microtime", "duration", "quantity", "intorstring", "strings", "json"];
         var (section, fields) = ("", new List<MessageField>());
-        foreach (var line in File.ReadLines(TableFile()).Where(static line => line is not ([] or ['#', ..])))
+        foreach (var line in File.ReadLines(TableFile()).Concat(File.ReadLines(TableFile().Replace("-fields", "-retired-fields", StringComparison.Ordinal)))
+            .Where(static line => line is not ([] or ['#', ..])))
         {
             if (line is ['[', .. var name, ']'])
                 section = name;
