@@ -61,11 +61,15 @@ public sealed class OneMachineTests : IDisposable
         }
 
         await _machine.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
+        await _machine.RunBlockAsync("application-user");
+        const string AsShop = "KVCTL_CERT=cluster/shop.crt KVCTL_KEY=cluster/shop.key kvctl";
+        (await _machine.ShellAsync($"{AsShop} put /shop/k v")).Should().Be("OK\n");
+        (await _machine.AttemptAsync($"{AsShop} get /other")).Errors.Should().Contain("permission denied");
         await _machine.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
         await _machine.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third");
         File.Delete(_machine.PathOf("cluster/root.key"));
-        await _machine.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
-        (await _machine.ShellAsync("kvctl --user root:second put k v")).Should().Be("OK\n");
+        await _machine.RunBlockAsync("root-password", "ROOT_PASSWORD='first of several words'");
+        (await _machine.ShellAsync("kvctl --user 'root:first of several words' put k v")).Should().Be("OK\n");
         (await _machine.AttemptAsync("kvctl --user root:first get k")).Errors.Should().Contain("authentication failed");
 
         var before = Backups();
