@@ -31,6 +31,35 @@ public sealed class ClusterFolderTests : IDisposable
         (await _machine.InFolderAsync(Three)).Should().StartWith("changed: member2.member in ");
     }
 
+    [Fact]
+    public async Task Create_NamesTheNextStep_AndMistypedSettings()
+    {
+        await _machine.ShellAsync(
+            "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETCD_WAL_DIR=/proc/only/there > cluster/settings.env");
+        var result = await _machine.AttemptAsync(In(Three));
+        result.Output.Should().StartWith("changed: ").And.EndWith("run \"kvctl member install NAME.member\" there\n");
+        result.Errors.Replace(PathOf("settings.env"), "FILE", StringComparison.Ordinal).Should().Be(
+            "warning: FILE: etcd_log_level has no effect; write it in capital letters\nwarning: FILE: unrecognized environment variable ETCD_QUOTA_BACKEND_BYTE\n");
+        await _machine.ShellAsync("echo ETCD_QUOTA_BACKEND_BYTES=much > cluster/settings.env");
+        (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("invalid value \"much\" for ETCD_QUOTA_BACKEND_BYTES");
+    }
+
+    [Fact]
+    public async Task Create_CorrectsMistypedMembers_UntilOneHasJoined()
+    {
+        await _machine.InFolderAsync("cluster", "create", "member1=10.0.0.1", "membr2=10.0.0.2", "member3=10.0.0.33");
+        var (authority, token) = (await File.ReadAllTextAsync(PathOf("ca.crt")), Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"]);
+        (await _machine.RefusedAsync(In(Three))).Should().Contain("add --correct");
+
+        await _machine.ChangesOnceAsync(In([.. Three, "--correct"]));
+        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :; grep -lF 10.0.0.33 cluster/* || :")).Should().Be(authority + "0\n");
+        Certificate("member3").MatchesHostname("10.0.0.3").Should().BeTrue();
+        Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"].Should().NotBe(token);
+
+        await _machine.ShellAsync("""sed -i '0,/"new"/s//"existing"/' cluster/cluster.json""");
+        (await _machine.RefusedAsync(In([.. Three[..^1], "--correct"]))).Should().Contain("Change them with");
+    }
+
     [Theory]
     [InlineData("", "needs the members")]
     [InlineData("10.0.0.1", "write NAME=HOST")]

@@ -24,6 +24,14 @@ public sealed class MemberMachineTests : IDisposable
         (await _machine.RefusedAsync(_machine.Install("a"))).Should().ContainAll("etc-a/certs/a.crt: it has expired", "nothing was changed");
     }
 
+    /// <summary>The address is one for documentation, which no machine has. It is only bound, not dialled.</summary>
+    [Fact]
+    public async Task Install_OnAnotherMachine_SaysWhoseFileItIs()
+    {
+        await _machine.InFolderAsync("cluster", "create", "far=203.0.113.7");
+        (await _machine.RefusedAsync(_machine.Install("far"))).Should().Contain("far.member is for far at 203.0.113.7, and this machine does not have that address");
+    }
+
     [Fact]
     public async Task Member_IsInstalled_Configured_Renewed_AndReplaced()
     {

@@ -13,9 +13,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 {
     public const string FileName = "cluster.json";
 
-    private const string OwnSettings = "settings.env";
+    public const string OwnSettings = "settings.env";
 
     public string InitialCluster => string.Join(',', Members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
+
+    /// <summary>A member that joined, or that the cluster named, shows it. Without one, the folder cannot know.</summary>
+    public bool HasRun => Members.Exists(static member => member.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") != "new");
 
     public static ClusterRecord New() => new(RandomNumberGenerator.GetHexString(16, lowercase: true), []);
 

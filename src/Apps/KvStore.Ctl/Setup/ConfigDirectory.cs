@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Diagnostics;
 using System.Runtime.Versioning;
 using System.Text;
 using KvStore.Platform.Linux;
@@ -149,7 +147,8 @@ internal sealed class ConfigDirectory : IDisposable
     {
         var text = hasCertificates ? settings.Text.Replace(CertificatesPath + "/", StagedCertificates + "/", StringComparison.Ordinal) : settings.Text;
         SmallFiles.Create(StagedSettings, Encoding.UTF8.GetBytes(text), FileMode, Owner);
-        var (isSound, output) = RunCheck();
+        var check = ServerCheck.Find(_call) ?? throw Outcome.Refusal("cannot find the program kvstore, which checks the settings; install it, or add its folder to PATH");
+        var (isSound, output) = check.Run(StagedSettings, _service?.Name);
         var lines = output.Replace(StagedSettings, SettingsPath, StringComparison.Ordinal).Replace(StagedCertificates, CertificatesPath, StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Where(static line => !line.StartsWith("ok: ", StringComparison.Ordinal) || line.Contains(" has no data in ", StringComparison.Ordinal)).ToList();
@@ -158,27 +157,7 @@ internal sealed class ConfigDirectory : IDisposable
         if (!isSound)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");
         // A start only warns of these. Here it is certainly a typing error.
-        if (settings.Values.Keys.Except(Settings.Values.Keys).FirstOrDefault(name => lines.Contains($"warning: unrecognized environment variable {name}")) is { } unknown)
+        if (settings.Values.Keys.Except(Settings.Values.Keys).FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is { } unknown)
             throw Outcome.Refusal($"kvstore has no setting {unknown}, so nothing was changed; see \"kvstore --help\"");
-    }
-
-    /// <summary>Prefers the server beside this program, which is of the same release.</summary>
-    private (bool IsSound, string Output) RunCheck()
-    {
-        var folders = _call.Environment.Variables.GetValueOrDefault("PATH", "").Split(':').Select(GoText.ToShown).Where(Path.IsPathRooted).Prepend(AppContext.BaseDirectory);
-        var program = folders.Select(static folder => Path.Combine(folder, Service)).FirstOrDefault(File.Exists)
-            ?? throw Outcome.Refusal("cannot find the program kvstore, which checks the settings; install it, or add its folder to PATH");
-        string[] user = _service is null ? [] : ["--user", _service.Name];
-        try
-        {
-            using var check = Process.Start(new ProcessStartInfo(program, ["check", "--env-file", StagedSettings, .. user]) { RedirectStandardOutput = true })!;
-            var output = check.StandardOutput.ReadToEnd();
-            check.WaitForExit();
-            return (check.ExitCode == 0, output);
-        }
-        catch (Win32Exception failed)
-        {
-            throw Outcome.Refusal(failed.Message);
-        }
     }
 }

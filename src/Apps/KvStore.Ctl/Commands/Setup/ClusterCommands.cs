@@ -3,6 +3,7 @@ namespace KvStore.Ctl;
 /// <summary>Commands that keep a cluster's folder. `add` and `remove` change the cluster first, so a run after a kill only has to repeat the rest.</summary>
 internal static class ClusterCommands
 {
+    private static readonly Option<bool> Correct = Flag.Boolean("--correct", "Replace the folder's members with these, if no member has started yet");
     private static readonly Option<bool> Offline = Flag.Boolean("--offline", "Change only the folder, and call no cluster: before a restore onto other machines");
     private static readonly Option<string> Replace = Flag.Text("--replace", "", "The name of a member that is removed when the new one has caught up; with --offline, at once");
 
@@ -15,7 +16,8 @@ internal static class ClusterCommands
                 Flags = static () => Outcome.Sorted(ClusterFolder.Flag, FolderAuthority.Days, Offline, Replace),
                 Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
             },
-            Outcome.Local("create", "Makes a CA, certificates for clients, and one file for each member", MemberAddress.Syntax + "...", Create, ClusterFolder.Flag, FolderAuthority.Days),
+            Outcome.Local("create", "Makes a CA, certificates for clients, and one file for each member", MemberAddress.Syntax + "...", Create,
+                Correct, ClusterFolder.Flag, FolderAuthority.Days),
             new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
             {
                 Flags = static () => Outcome.Sorted(ClusterFolder.Flag, Offline),
@@ -31,17 +33,27 @@ internal static class ClusterCommands
         using var folder = new ClusterFolder(call);
         var authority = new FolderAuthority(folder, call);
         var record = ClusterRecord.Read(folder);
+        if (record is not null && !HasJust(record, members))
+        {
+            if (record.HasRun || !call.Line.GetValue(Correct))
+            {
+                throw Outcome.Refusal(
+                    $"{folder.Shown} is the folder of a cluster with other members: {record.InitialCluster}. "
+                    + (record.HasRun ? "Change" : "If none has started yet, add --correct. Otherwise change")
+                    + " them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir");
+            }
+
+            record.Members.FindAll(known => !members.Exists(member => Is(known, member))).ForEach(known => DropFiles(folder, known.Name));
+            record = null;
+        }
+
+        // A correction gets a new token, so that a member that has started after all stays apart from the new ones.
+        var isNew = record is null;
         if (record is null)
         {
             record = ClusterRecord.New();
             record.Members.AddRange(members.Select(RecordedMember.Of));
             members.ForEach(member => record.Describe(member, joins: false));
-        }
-        else if (record.Members.Count != members.Count || !members.TrueForAll(member => record.Members.Exists(known => known.Name == member.Name && known.IsAt([member.PeerUrl]))))
-        {
-            throw Outcome.Refusal(
-                $"{folder.Shown} is the folder of a cluster with other members: {record.InitialCluster}. "
-                + "Change them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir");
         }
 
         authority.CreateIfMissing();
@@ -51,7 +63,24 @@ internal static class ClusterCommands
         ClusterRecord.Refresh(folder, authority, record);
         if (members.Count % 2 == 0)
             call.Errors.Write(FormattableString.Invariant($"warning: {members.Count} members survive no more failures than {members.Count - 1}\n"));
-        return folder.Commit($"{folder.Shown} has the files of these members");
+        WarnOfSettings(call, folder);
+        var outcome = folder.Commit($"{folder.Shown} has the files of these members");
+        const string Next = "; next, copy each NAME.member to its machine, and run \"kvctl member install NAME.member\" there";
+        return isNew ? outcome with { Text = outcome.Text + Next } : outcome;
+    }
+
+    private static bool HasJust(ClusterRecord record, List<MemberAddress> members) =>
+        record.Members.Count == members.Count && members.TrueForAll(member => record.Members.Exists(known => Is(known, member)));
+
+    private static bool Is(RecordedMember known, MemberAddress member) => known.Name == member.Name && known.IsAt([member.PeerUrl]);
+
+    /// <summary>Only a warning, because the members may run a newer release than this machine. `member install` refuses what they do not know.</summary>
+    private static void WarnOfSettings(Invocation call, ClusterFolder folder)
+    {
+        if (folder.Read(ClusterRecord.OwnSettings) is null || ServerCheck.Find(call) is not { } check)
+            return;
+        foreach (var error in check.TypingErrors(folder.PathOf(ClusterRecord.OwnSettings)))
+            call.Errors.Write(GoText.Of($"warning: {folder.ShownOf(ClusterRecord.OwnSettings)}: {error}\n"));
     }
 
     private static void CheckFounders(List<MemberAddress> members)
@@ -81,6 +110,7 @@ internal static class ClusterCommands
         // Whatever can be wrong with the folder must show before the cluster changes.
         authority.EnsureMember(member);
         ClusterRecord.CheckFolder(folder, authority);
+        WarnOfSettings(call, folder);
         var (isAdded, isToStart) = isOffline
             ? (false, AddOffline(record, member))
             : await new RecordedCluster(call, record).AddAsync(member, replaced).ConfigureAwait(false);
@@ -94,7 +124,7 @@ internal static class ClusterCommands
     /// <summary>Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.</summary>
     private static void MakeRoom(ClusterFolder folder, ClusterRecord record, string replaced, MemberAddress member)
     {
-        var added = record.Members.Find(known => known.Name == member.Name && known.IsAt([member.PeerUrl]));
+        var added = record.Members.Find(known => Is(known, member));
         var old = record.Members.Find(known => known.Name == replaced);
         if (old is null && added is null)
             throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Runtime.Versioning;
 using KvStore.Node;
 using KvStore.Platform.Linux;
@@ -42,6 +44,7 @@ internal static class MemberMachineCommands
             if (file.Settings.Count == 0)
                 throw Outcome.Refusal($"{path} has only certificates, and this machine has no member's data; make its file with \"kvctl cluster add\"");
             present.RefuseForcedStart(directory.SettingsPath);
+            RefuseOtherMachine(file, path);
             foreach (var (name, value) in file.Settings)
             {
                 if (!present.Keeps(name, file))
@@ -59,6 +62,28 @@ internal static class MemberMachineCommands
         });
         var note = hasData ? "; the member has data, so its settings stay" : "";
         return changed.Count == 0 ? Outcome.Unchanged($"{path} is installed{note}") : Outcome.Changed($"{string.Join(" and ", changed)} for {file.Name}{note}");
+    }
+
+    /// <summary>A member with a DNS name listens on all addresses, so it passes everywhere.</summary>
+    private static void RefuseOtherMachine(MemberFile file, string path)
+    {
+        if (!Uri.TryCreate(file.Settings.GetValueOrDefault("ETCD_LISTEN_PEER_URLS"), UriKind.Absolute, out var url) || !IPAddress.TryParse(url.IdnHost, out var address))
+            return;
+        try
+        {
+            using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            socket.Bind(new IPEndPoint(address, 0));
+        }
+        catch (SocketException failed) when (failed.SocketErrorCode == SocketError.AddressNotAvailable)
+        {
+            throw Outcome.Refusal(
+                $"{path} is for {file.Name} at {address}, and this machine does not have that address; install its own file, "
+                + "or correct a mistyped address with \"kvctl cluster create --correct\"");
+        }
+        catch (SocketException)
+        {
+            // `kvstore check` names any other cause.
+        }
     }
 
     /// <summary>The other members have the old certificates or the new ones, so both must trust each other.</summary>

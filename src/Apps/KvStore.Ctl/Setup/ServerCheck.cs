@@ -1,0 +1,37 @@
+using System.ComponentModel;
+using System.Diagnostics;
+
+namespace KvStore.Ctl;
+
+/// <summary>Runs `kvstore check`, because only the server knows its settings.</summary>
+internal sealed class ServerCheck(string program)
+{
+    public const string Unrecognized = "warning: unrecognized environment variable ";
+
+    /// <summary>Prefers the server beside this program, which is of the same release. Null if this machine has none.</summary>
+    public static ServerCheck? Find(Invocation call) =>
+        call.Environment.Variables.GetValueOrDefault("PATH", "").Split(':').Select(GoText.ToShown).Where(Path.IsPathRooted).Prepend(AppContext.BaseDirectory)
+            .Select(static folder => Path.Combine(folder, "kvstore")).FirstOrDefault(File.Exists) is { } program ? new ServerCheck(program) : null;
+
+    public (bool IsSound, string Output) Run(string settings, string? user)
+    {
+        string[] become = user is null ? [] : ["--user", user];
+        try
+        {
+            using var check = Process.Start(new ProcessStartInfo(program, ["check", "--env-file", settings, .. become]) { RedirectStandardOutput = true })!;
+            var output = check.StandardOutput.ReadToEnd();
+            check.WaitForExit();
+            return (check.ExitCode == 0, output);
+        }
+        catch (Win32Exception failed)
+        {
+            throw Outcome.Refusal(failed.Message);
+        }
+    }
+
+    /// <summary>What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not be here.</summary>
+    public IEnumerable<string> TypingErrors(string settings) => Run(settings, user: null).Output.Split('\n')
+        .Where(line => line.StartsWith(Unrecognized, StringComparison.Ordinal) || line.StartsWith($"warning: {settings}: ", StringComparison.Ordinal)
+            || line.StartsWith("error: invalid value ", StringComparison.Ordinal))
+        .Select(line => line.Split(": ", 2)[1].Replace($"{settings}: ", "", StringComparison.Ordinal));
+}
