@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Protocol;
 using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client;
@@ -220,12 +221,6 @@ internal sealed class CallSender : IDisposable
     }
 
     /// <summary>
-    /// Whether a stream may be opened again after this error: the member was unavailable, or the stream ended without a status, which is reported as internal. Any
-    /// other status is the server's answer. etcd's client has the same rule.
-    /// </summary>
-    public static bool MayResume(GrpcException failure) => failure.NeverSent || failure.Code is StatusCode.Unavailable or StatusCode.Internal;
-
-    /// <summary>
     /// Whether a learner refused the call, so that another endpoint may accept it. Then any call may be sent again, because a learner never proposes
     /// writes.
     /// </summary>
@@ -316,9 +311,9 @@ internal sealed class CallSender : IDisposable
     private static string WithEndpoint(Exception failure) =>
         failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException ? $"{failure.Message} (at {endpoint})" : failure.Message;
 
-    private static Metadata HeadersWith(string? token, bool requireLeader = false, string? traceParent = null)
+    private Metadata HeadersWith(string? token, bool requireLeader = false, string? traceParent = null)
     {
-        if (token is null && !requireLeader && traceParent is null)
+        if (token is null && !requireLeader && traceParent is null && !_options.IsObserver)
             return Metadata.Empty;
         var headers = new Metadata();
         if (token is not null)
@@ -327,6 +322,8 @@ internal sealed class CallSender : IDisposable
             headers.Add("hasleader", "true");
         if (traceParent is not null)
             headers.Add("traceparent", traceParent);
+        if (_options.IsObserver)
+            headers.Add(KvStoreHeaders.Observer, "true");
         return headers;
     }
 

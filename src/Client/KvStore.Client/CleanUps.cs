@@ -1,6 +1,5 @@
 using KvStore.Grpc;
 using KvStore.Primitives;
-using KvStore.Protocol;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -34,7 +33,7 @@ internal sealed class CleanUps(KvClientOptions options)
         await RepeatAsync(
             lease,
             () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
-            failure => isRepeated && IsPassing(failure)).ConfigureAwait(false);
+            failure => isRepeated && failure.IsPassing()).ConfigureAwait(false);
         Interlocked.Decrement(ref _leases);
     }
 
@@ -96,10 +95,6 @@ internal sealed class CleanUps(KvClientOptions options)
         _ = work.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
         return work.WaitAsync(caller);
     }
-
-    public static bool IsPassing(GrpcException failure) =>
-        failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.ResourceExhausted
-        || failure.Message == EtcdErrors.TooManyRequests.Text || failure.Message == EtcdErrors.ProposalDropped.Text;
 
     private async Task InTurnAsync(Func<Task> attempt)
     {

@@ -75,6 +75,9 @@ public sealed record KvClientOptions
     /// </summary>
     public bool FailsFast { get; init; } = true;
 
+    /// <summary>True: `kvctl top` leaves out this client's reads, as it does those of the console. For programs that only look at the cluster.</summary>
+    public bool IsObserver { get; init; }
+
     /// <summary>The first pause before the client connects again, or opens a broken stream again. Further pauses grow to one second.</summary>
     public TimeSpan ResumePause { get; init; } = TimeSpan.FromMilliseconds(100);
 

@@ -42,4 +42,9 @@ public static class KvStoreErrors
 
     /// <summary>The member's log gives the reason.</summary>
     public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
+
+    /// <summary>The words by which clients tell the refusal of a prefix's rate, which passes, from that of its size.</summary>
+    public const string RateWords = "per second on each member";
+
+    public static bool IsOfRate(string text) => text.StartsWith("kvstore: ", StringComparison.Ordinal) && text.Contains(RateWords + "; write ", StringComparison.Ordinal);
 }

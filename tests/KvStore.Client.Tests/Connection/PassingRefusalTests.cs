@@ -29,6 +29,16 @@ public sealed class PassingRefusalTests
         puts.Should().Be(5);
     }
 
+    [Theory]
+    [InlineData(StatusCode.Unavailable, "etcdserver: no leader", true)]
+    [InlineData(StatusCode.Canceled, "context canceled", true)]
+    [InlineData(StatusCode.Unknown, "raft proposal dropped", true)]
+    [InlineData(StatusCode.ResourceExhausted, "etcdserver: too many requests", true)]
+    [InlineData(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", false)]
+    [InlineData(StatusCode.ResourceExhausted, "grpc: received message larger than max (9 vs. 8)", false)]
+    [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", false)]
+    public void Error_IsPassing_IfItGoesAwayByItself(StatusCode code, string text, bool isPassing) => new GrpcException(code, text).IsPassing().Should().Be(isPassing);
+
     /// <summary>Nobody can replace it, and it may be too old for good.</summary>
     [Fact]
     public async Task Write_WithATokenThatWasGiven_IsNotRepeated()

@@ -85,6 +85,25 @@ public sealed class TopCommandTests(OneMember member)
     }
 
     [Fact]
+    public async Task Kubernetes_HasARowForEachKind_WithoutTheReadsOfTheConsole()
+    {
+        using var folder = new TestFolder();
+        using var server = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
+        server.Start();
+        await server.UntilReadyAsync();
+        foreach (var key in new[] { "/registry/pods/shop/web", "/registry/secrets/shop/token", "compact_rev_key" })
+            await RunAsync(server.Endpoint, "put", key, "value");
+        await RunAsync(server.Endpoint, "get", "/registry/pods/shop/web");
+        await using (var console = await RunningConsole.StartAsync(server.Endpoint))
+            await console.LinesAsync("measure", new { prefix = "", delimiter = RunningConsole.Base64("/"), folders = RunningConsole.Base64("/registry/") });
+
+        string[] top = ["top", "--window=5m", "--interval=0"];
+        (await RunAsync(server.Endpoint, top)).Should().ContainAll("\n/registry/pods/ ", "\n/registry/secrets/ ");
+        (await RunAsync(server.Endpoint, [.. top, "--depth=1"])).Should().Contain("\n/registry/ ");
+        ((int)JsonNode.Parse(await RunAsync(server.Endpoint, [.. top, "-w", "json"]))!["total"]!["reads"]!).Should().Be(1);
+    }
+
+    [Fact]
     public async Task Etcd_IsSaidToLackTop()
     {
         using var folder = new TestFolder();

@@ -14,6 +14,24 @@ public sealed class MirrorTests
     private const int CopiedCount = 300;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
+    [Fact]
+    public async Task Mirror_IntoAPrefixWithARate_WaitsAndGoesOn()
+    {
+        using var folder = new TestFolder();
+        using var sourceServer = await StartAsync("ours", folder.Combine("source"));
+        using var destinationServer = await StartAsync("ours", folder.Combine("destination"));
+        using var source = new KvClient(sourceServer.Endpoint);
+        using var destination = new KvClient(destinationServer.Endpoint);
+        await PutAsync(source, Enumerable.Range(0, 20).Select(each => Key(each)), "old");
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(destinationServer.Endpoint), "limit", "set", "d/", "--writes-per-second=5"])).ExitCode.Should().Be(0);
+        await using var arriving = await destination.Watch.StartAsync(KeyRange.Prefix("d/"));
+
+        using var mirror = ChildProcess.Start(
+            Checkout.Ctl, [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "m/", "--dest-prefix", "d/", "--max-txn-ops", "1"]);
+
+        (await UntilAsync(arriving, "d/" + Number(19))).Events.Should().ContainSingle();
+    }
+
     /// <summary>
     /// Method: keys of before, then puts, deletes of a range and transactions; the mirror is stopped, more happens, and another goes on
     /// at the revision that the first one named. Key by key the destination holds what the source holds.

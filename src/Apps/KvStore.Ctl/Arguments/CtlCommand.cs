@@ -31,6 +31,9 @@ internal sealed class CtlCommand : Command
     /// <summary>Whether `--command-timeout` applies. It does not if the user types the input, or if the command runs until it is stopped.</summary>
     public bool HasTimeout { get; init; } = true;
 
+    /// <summary>Whether `top` leaves out the command's reads.</summary>
+    public bool IsObserver { get; init; }
+
     /// <summary>Whether the command connects to a cluster. Otherwise, endpoints are not looked up and variables not checked.</summary>
     public bool NeedsCluster { get; init; } = true;
 

@@ -59,7 +59,7 @@ internal sealed class Invocation : IDisposable
     private KvClientOptions Describe()
     {
         var options = GlobalFlags.ClientOptions(Line, Endpoints, () => AskPassword("Password: "), Trace);
-        return Command.HasTimeout ? options : options with { CallTimeout = null };
+        return options with { CallTimeout = Command.HasTimeout ? options.CallTimeout : null, IsObserver = Command.IsObserver };
     }
 
     private void Trace(string line)

@@ -13,6 +13,7 @@ internal static class ConsoleCommand
             Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)"),
             Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment"),
         ],
+        IsObserver = true,
         Run = RunAsync,
     };
 

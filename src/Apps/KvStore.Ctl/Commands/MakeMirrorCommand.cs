@@ -146,7 +146,7 @@ internal static class MakeMirrorCommand
             ended.ThrowIfCancellationRequested();
             return failed switch
             {
-                GrpcException refused => refused.Code == StatusCode.Unavailable || refused.IsOfLogIn ? refused.Message : null,
+                GrpcException refused => refused.IsPassing() || refused.IsOfLogIn ? refused.Message : null,
                 { InnerException: GrpcException { Detail: { } detail } } => detail,
                 _ => "no answer",
             };
@@ -254,7 +254,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
                 await destination.Kv.TxnAsync(request, stopping).ConfigureAwait(false);
                 break;
             }
-            catch (GrpcException away) when (away.Code == StatusCode.Unavailable)
+            catch (GrpcException away) when (away.IsPassing())
             {
                 await Task.Delay(destination.Options.ResumePause, destination.Options.Time, stopping).ConfigureAwait(false);
             }

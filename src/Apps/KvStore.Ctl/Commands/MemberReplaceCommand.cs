@@ -174,7 +174,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
             _since = Stopwatch.GetTimestamp();
             return answer;
         }
-        catch (GrpcException unanswered) when (IsPassing(unanswered) && Stopwatch.GetElapsedTime(_since) < limit)
+        catch (GrpcException unanswered) when (MayRepeat(unanswered) && Stopwatch.GetElapsedTime(_since) < limit)
         {
             return null;
         }
@@ -197,7 +197,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
 
     public void Dispose() => _learned?.Dispose();
 
-    private bool IsPassing(GrpcException unanswered) => !call.Stopping.IsCancellationRequested
-        && (unanswered.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled or StatusCode.ResourceExhausted
-            || unanswered.Message == "etcdserver: rpc not supported for learner");
+    /// <summary>The learner that refuses a call may be the one that is about to be promoted.</summary>
+    private bool MayRepeat(GrpcException unanswered) =>
+        !call.Stopping.IsCancellationRequested && (unanswered.IsPassing() || unanswered.Message == "etcdserver: rpc not supported for learner");
 }

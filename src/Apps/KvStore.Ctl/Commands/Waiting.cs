@@ -72,7 +72,7 @@ internal static class Waiting
             {
                 patience *= 2;
             }
-            catch (GrpcException unknown) when (unknown.Code == StatusCode.Unavailable)
+            catch (GrpcException unknown) when (unknown.IsPassing())
             {
                 // Revoking twice does no harm.
             }

@@ -139,7 +139,7 @@ public abstract class LeaderService : BackgroundService
         {
             // The next read finds the missed changes.
         }
-        catch (GrpcException away) when (away.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled or StatusCode.Internal)
+        catch (GrpcException away) when (away.MayResume())
         {
             // In an outage, the session decides when the leadership ends.
             await Task.Delay(PauseMin, _client.Options.Time, cancellationToken).ConfigureAwait(false);

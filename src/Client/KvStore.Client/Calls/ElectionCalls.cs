@@ -74,7 +74,7 @@ public sealed class ElectionCalls
                     if (!await answers.MoveNextAsync().ConfigureAwait(false))
                         break;
                 }
-                catch (GrpcException failed) when (CallSender.MayResume(failed) || failed.Code == StatusCode.DeadlineExceeded)
+                catch (GrpcException failed) when (failed.MayResume())
                 {
                     break;
                 }

@@ -287,7 +287,7 @@ public sealed class LeaseCalls : ILeaseCalls
             await stream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, cancellationToken).ConfigureAwait(false);
             return await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false) ? stream.Current : null;
         }
-        catch (GrpcException failed) when (CallSender.MayResume(failed))
+        catch (GrpcException failed) when (failed.MayResume())
         {
             return null;
         }

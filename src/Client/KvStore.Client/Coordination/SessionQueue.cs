@@ -224,7 +224,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             {
                 return await act().ConfigureAwait(false);
             }
-            catch (GrpcException away) when (away.Code == StatusCode.Unavailable || (outlastsTimeout && away.Code == StatusCode.DeadlineExceeded))
+            catch (GrpcException away) when (away.IsPassing() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
             {
                 if (WriteOutcomes.MayLast(away) && ++lasting > LastingRepeatsMax)
                     throw;

@@ -86,7 +86,7 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 _closing.Token.ThrowIfCancellationRequested();
                 if (connection is { WasAnswered: true })
                     (pauses, refusals, mayRenew) = (0, 0, true);
-                if (failure is not null && !CallSender.MayResume(failure) && !sender.MayTryNext(failure, ref refusals))
+                if (failure is not null && !failure.MayResume() && !sender.MayTryNext(failure, ref refusals))
                 {
                     if (!mayRenew || connection is null || !sender.Token.Mends(failure.Message, connection.Token))
                         throw failure;

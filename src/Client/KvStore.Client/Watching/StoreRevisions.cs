@@ -39,7 +39,7 @@ internal sealed class StoreRevisions(CallSender sender)
                 {
                     _last = (Interlocked.Increment(ref _readsBegun), await ReadAsync(watch.Request).ConfigureAwait(false));
                 }
-                catch (GrpcException away) when (CleanUps.IsPassing(away))
+                catch (GrpcException away) when (away.IsPassing())
                 {
                     await sender.PauseAsync(pauses, CancellationToken.None).ConfigureAwait(false);
                 }

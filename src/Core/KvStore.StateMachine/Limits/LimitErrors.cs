@@ -26,11 +26,11 @@ public static class LimitErrors
 
     public static EtcdError TooFast(PrefixLimit limit) => new(
         GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes per second on each member; write more slowly or raise the limit"));
+        Invariant($"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes {KvStoreErrors.RateWords}; write more slowly or raise the limit"));
 
     public static EtcdError TooManyBytesPerSecond(PrefixLimit limit) => new(
         GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes per second on each member; write less or raise the limit"));
+        Invariant($"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes {KvStoreErrors.RateWords}; write less or raise the limit"));
 
     /// <summary>The figure of this limit that caused an error; null if the error has another cause.</summary>
     public static LimitKind? KindOf(EtcdError error, PrefixLimit limit)

@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Unicode;
 using KvStore.Grpc;
 using KvStore.Grpc.Server;
+using KvStore.Protocol;
 using KvStore.StateMachine;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -20,6 +21,8 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
     {
         var kind = KindOf(call.Method);
         if (kind == OpKind.None && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path))
+            return;
+        if (kind is OpKind.None or OpKind.Range && call.Header(KvStoreHeaders.Observer) is not null)
             return;
         // Some calls are refused before their user is identified. An invalid token is not checked twice.
         var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated ? EtcdCall.Of(call).User : identity.UserOf(call);

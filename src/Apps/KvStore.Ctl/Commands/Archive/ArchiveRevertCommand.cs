@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using KvStore.Archive;
+using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Protocol;
 
 namespace KvStore.Ctl;
 
@@ -82,10 +82,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         }
         catch (GrpcException failed)
         {
-            var mayPass = failed.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
-                || failed.Status.Message == EtcdErrors.TooManyRequests.Text;
             throw new CtlException(ExitCode.Error, $"{ErrorText.Of(failed)}, in the transaction from {Quote(writer.Current!)} on; {HowFar(steps.Count)}"
-                + (mayPass ? $"; {goOn}" : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"));
+                + (failed.IsPassing() ? $"; {goOn}" : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"));
         }
     }
 

@@ -8,7 +8,7 @@ internal static class TopCommand
         Flags = () =>
         [
             Flag.Text("--delimiter", "/", "text that separates the parts of a key"),
-            Flag.Integer("--depth", "1", "number of parts after the prefix that make a row"),
+            Flag.Integer("--depth", "1", "number of parts after the prefix that make a row (2 for the keys of Kubernetes)"),
             Flag.Duration("--interval", "2s", "time between two readings, over which growth is measured (0: print at once, without growth)"),
             Flag.Boolean("--once", "print one report, also on a terminal"),
             Flag.Integer("--rows", "20", "maximum number of rows in each table (0: all)"),
@@ -28,6 +28,8 @@ internal static class TopCommand
 
         using var gatherer = new TopGatherer(call);
         var report = await gatherer.GatherAsync(query, call.Stopping).ConfigureAwait(false);
+        if (report.IsOfKubernetes && query.Prefix.IsEmpty && !call.Line.IsGiven("--depth"))
+            report = await gatherer.GatherAsync(query = query with { Depth = 2 }, call.Stopping).ConfigureAwait(false);
         if (interval != TimeSpan.Zero)
         {
             if (format != "json" && !call.Line.GetValue<bool>("--once") && FullScreen.IsPossible(call.Environment))

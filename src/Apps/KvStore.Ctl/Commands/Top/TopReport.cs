@@ -44,6 +44,9 @@ internal sealed class TopReport
 
     public TopLine Total { get; }
 
+    /// <summary>Whether one row has most keys, and is the prefix of Kubernetes or of OpenShift. Their kinds of objects are one part deeper.</summary>
+    public bool IsOfKubernetes => _prefixes.Values.Any(line => line.Name.ToStringUtf8() is "/registry/" or "/kubernetes.io/" && line.Keys * 2 > Total.Keys);
+
     public IReadOnlyList<TopLine> Prefixes { get; }
 
     public IReadOnlyList<TopLine> Users { get; }
