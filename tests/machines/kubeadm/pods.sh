@@ -46,5 +46,5 @@ spec:
   nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}
 YAML
 done | kubectl create -f - >/dev/null
-kubectl taint node --all node-role.kubernetes.io/control-plane- >/dev/null
+kubectl taint node "$HOSTNAME" node-role.kubernetes.io/control-plane- >/dev/null
 kubectl wait --for condition=Ready --timeout 5m node --all >/dev/null
