@@ -58,7 +58,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
     {
         await ShellAsync("""
             pod=$(kubectl get pods -l app.kubernetes.io/name=kvstore --field-selector spec.nodeName=node3 -o name); echo $pod > evicted
-            kubectl drain node3 --timeout 5m
+            kubectl drain node3 --delete-emptydir-data --timeout 5m
             """);
         await _cluster.First.UntilAsync(phaseMeanwhile == "Pending" ? "kubectl get $(cat evicted) -o yaml | grep 'topology spread'" : "kubectl get $(cat evicted) | grep 1/1");
         (await ShellAsync("kubectl get $(cat evicted) -o 'jsonpath={.status.phase}'")).Should().Be(phaseMeanwhile);
