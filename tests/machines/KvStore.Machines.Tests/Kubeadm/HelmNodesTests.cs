@@ -31,7 +31,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await RollBackAsync();
         await ResizeAsync();
 
-        (await ShellAsync("sort -u ready")).Should().Be("2\n3\n");
+        (await ShellAsync("sort -u ready")).Should().Be("2\n3");
         var acknowledged = await _cluster.AcknowledgedAsync();
         (await _cluster.StoredAsync()).Should().Contain(acknowledged);
         await RestoreAsync(acknowledged);
@@ -166,5 +166,5 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await _cluster.UntilWrittenAsync();
     }
 
-    private Task<string> ShellAsync(string commands) => _cluster.ShellAsync(commands);
+    private async Task<string> ShellAsync(string commands) => (await _cluster.ShellAsync(commands)).TrimEnd();
 }
