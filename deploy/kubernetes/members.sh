@@ -11,7 +11,7 @@ members.sh restore FILE    stop all members, and start them with the data of a s
 members.sh fetch FILE      with Helm: copy the CronJob's newest backup to FILE, or the one that BACKUP names
 members.sh rollback N      with Helm: go back to the release's revision N, and replace broken members before sound ones
 
-Set STATEFULSET if its name is not kvstore.
+Set STATEFULSET if its name is not kvstore, and KVSTORE_NAMESPACE if it is not in the current namespace.
 TXT
   exit 2
 }
@@ -25,6 +25,7 @@ founders=3
 
 say() { printf 'members.sh: %s\n' "$*" >&2; }
 die() { say "$@"; exit 1; }
+kubectl() { command kubectl ${KVSTORE_NAMESPACE:+--namespace "$KVSTORE_NAMESPACE"} "$@"; }
 field() { kubectl get statefulset "$SET" -o "jsonpath={$1}"; }
 
 # Repeats a command for $1 seconds at most, until it succeeds.
@@ -39,10 +40,17 @@ retry() {
 # ---- members, by the number of their pod --------------------------------------------------------------------------------
 
 url() { echo "https://$SET-$1.$SET-peers.$namespace.svc:2380"; }
+# Runs kvctl against the member $1: in its pod, or in the script's own if the members lack the administrator's certificate.
+ask() {
+  if [ -z "$client_secret" ]; then kubectl exec "$SET-$1" -- kvctl "${@:2}"
+  else kubectl exec "$SET-kvctl" -- kvctl --endpoints "https://$SET-$1.$SET-peers.$namespace.svc:2379" \
+    --cacert $VOLUME/ca.crt --cert $VOLUME/tls.crt --key $VOLUME/tls.key "${@:2}"
+  fi
+}
 # A linearizable read. `endpoint health` would also fail because of the alarm NOSPACE.
-is_healthy() { kubectl exec "$SET-$1" -- kvctl get health >/dev/null 2>&1; }
+is_healthy() { ask "$1" get health >/dev/null 2>&1; }
 is_ready() { [ "$(kubectl get pod "$SET-$1" -o 'jsonpath={.metadata.deletionTimestamp}{.status.containerStatuses[?(@.name=="kvstore")].ready}')" = true ]; }
-kvctl() { kubectl exec "$SET-$contact" -- kvctl "$@"; }
+kvctl() { ask "$contact" "$@"; }
 listed() { kvctl member list | awk -F ', ' -v url="$(url "$1")" '$4 == url'; }
 is_voting() { [[ "$(listed "$1")" = *', started, '*', false' ]] && is_healthy "$1"; }
 
@@ -131,12 +139,12 @@ scale() {
   done
 }
 
-# Starts the pod $SET-restore-$1, which holds the claim $2 and does nothing. Its resources are $3, or a member's.
-open_volume() {
+# Starts the pod $1 with the label $2, which holds the volume $3 and does nothing. Its resources are $4, or a member's.
+start_pod() {
   kubectl apply -f - <<YAML
 apiVersion: v1
 kind: Pod
-metadata: {name: $SET-restore-$1, labels: {app.kubernetes.io/name: $SET-restore}}
+metadata: {name: $1, labels: {app.kubernetes.io/name: $2}}
 spec:
   terminationGracePeriodSeconds: 1
   automountServiceAccountToken: false
@@ -146,19 +154,20 @@ spec:
   imagePullSecrets: $(field .spec.template.spec.imagePullSecrets)
   priorityClassName: $(field .spec.template.spec.priorityClassName)
   serviceAccountName: $(field .spec.template.spec.serviceAccountName)
-  volumes: [{name: data, persistentVolumeClaim: {claimName: "$2"}}]
+  volumes: [{name: data, $3}]
   containers:
     - name: restore
       image: $(field '.spec.template.spec.containers[0].image')
       imagePullPolicy: IfNotPresent
       command: [sleep, infinity]
-      resources: ${3:-$(field '.spec.template.spec.containers[0].resources')}
+      resources: ${4:-$(field '.spec.template.spec.containers[0].resources')}
       securityContext: $(field '.spec.template.spec.containers[0].securityContext')
       volumeMounts: [{name: data, mountPath: $VOLUME}]
 YAML
-  kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/$SET-restore-$1"
+  kubectl wait --for condition=Ready --timeout ${START_SECONDS}s "pod/$1"
 }
 
+open_volume() { start_pod "$SET-restore-$1" "$SET-restore" "persistentVolumeClaim: {claimName: \"$2\"}" "${3-}"; }
 close_volumes() { kubectl delete pods -l "app.kubernetes.io/name=$SET-restore"; }
 
 # The old data is moved only when every volume has the new data. After a failure before that, the old cluster starts again.
@@ -206,26 +215,39 @@ fetch() {
   say "$1 is $BACKUP, of $(kubectl exec "$SET-restore-backups" -- ls -l --time-style=+%FT%TZ "$VOLUME/$SET/$BACKUP" | cut -d' ' -f6)"
 }
 
-hold_restarts() { kubectl patch statefulset "$SET" --patch "{\"spec\": {\"updateStrategy\": {\"rollingUpdate\": {\"partition\": $1}}}}" >/dev/null; }
+set_updates() { kubectl patch statefulset "$SET" --patch "spec: {updateStrategy: {type: $1, rollingUpdate: $2}}" >/dev/null; }
+is_observed() { [ "$(field .status.observedGeneration)" = "$(field .metadata.generation)" ]; }
+
+# A backup that was started with a broken image would hold the later ones back until its deadline.
+drop_waiting_backups() {
+  local job
+  for job in $(kubectl get cronjob "$SET-backup" --ignore-not-found -o 'jsonpath={.status.active[*].name}'); do
+    [ "$(kubectl get job "$job" --ignore-not-found -o 'jsonpath={.status.ready}')" = 1 ] || kubectl delete job "$job" --ignore-not-found
+  done
+}
 
 # Kubernetes would begin with the last member, even if another one is down. With MaxUnavailableStatefulSet it would replace none.
-# While restarts are held, a deleted pod comes back as it was before the unfinished upgrade.
+# Helm leaves a partition alone, but only with OnDelete does a deleted pod come back as the rollback has made it.
 rollback() {
   local n release wanted
+  export HELM_NAMESPACE=$namespace
   release=$(field '.metadata.annotations.meta\.helm\.sh/release-name')
   [ -n "$release" ] || die "Helm did not install $SET"
   [[ "$1" =~ ^[1-9][0-9]*$ ]] || die "give a revision from 'helm history $release', not '$1'"
   wanted=$(helm get manifest "$release" --revision "$1" | awk -v name="  name: $SET" '/^---/ { own = 0 } $0 == name { own = 1 } own && /^  replicas: / { print $2 }')
   [ "$wanted" = "$size" ] || die "the cluster has $size members, but revision $1 has ${wanted:-none}; change the members with members.sh scale, not with Helm"
-  trap 'say "the rollback is incomplete, and no member restarts. Repair the members that are down, and run it again"' EXIT
-  hold_restarts $HELD
+  trap 'set_updates RollingUpdate "{partition: $HELD}"; say "the rollback is incomplete, and no member restarts. Repair the members that are down, and run it again"' EXIT
+  set_updates RollingUpdate "{partition: $HELD}"
   helm rollback "$release" "$1" --no-hooks
+  drop_waiting_backups
+  set_updates OnDelete null
+  retry $CHANGE_SECONDS is_observed
   for ((n = 0; n < size; n++)); do is_ready $n || kubectl delete --ignore-not-found --wait=false "pod/$SET-$n"; done
   for ((n = 0; n < size; n++)); do
     say "waiting until $SET-$n is ready"
     retry $START_SECONDS is_ready $n
   done
-  hold_restarts 0
+  set_updates RollingUpdate '{partition: 0}'
   trap - EXIT
   kubectl rollout status "statefulset/$SET" --timeout $((size * START_SECONDS))s
   # Once more with the jobs, which bring the users back.
@@ -241,12 +263,14 @@ further=$(kubectl get "${record:-configmap/$SET-settings}" -o 'jsonpath={.data.F
 founders=$((1 + ${#commas})) && size=$((founders + ${#further}))
 [ "$(field .spec.replicas)" -le "$size" ] || die "the StatefulSet was scaled by hand; this script knows only $size members, and changes nothing"
 case $1 in fetch | rollback) "$1" "$2"; exit ;; esac
-[ -n "$(field '.spec.template.spec.containers[0].env[?(@.name=="KVCTL_CERT")].name')" ] ||
-  die "the members' pods have no certificate for kvctl; first upgrade with --no-hooks --set tls.clientInMembers=true"
-case $1 in
-  record) record ;;
-  rejoin) rejoin "$2" ;;
-  scale) scale "$2" ;;
-  restore) restore "$2" ;;
-esac
-kvctl member list -w table
+client_secret=$(field '.metadata.annotations.kvstore/client-secret')
+if [ -n "$client_secret" ]; then
+  trap 'kubectl delete --ignore-not-found "pod/$SET-kvctl" >/dev/null' EXIT
+  # The NetworkPolicy admits pods with the label of the chart's jobs.
+  start_pod "$SET-kvctl" "$SET.job" "secret: {secretName: \"$client_secret\", defaultMode: 0440}" '{requests: {cpu: 100m, memory: 32Mi}, limits: {memory: 256Mi}}'
+fi
+# In a shell of its own, because a restore sets other traps.
+(
+  "$@"
+  kvctl member list -w table
+)

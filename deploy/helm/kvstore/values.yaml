@@ -37,7 +37,7 @@ tls:
   # For `own` and `cert-manager`: further names and addresses in the members' certificate.
   extraNames: []
   extraAddresses: []
-  # false keeps the administrator's key out of the members' pods. Then kvctl cannot run there, so members.sh cannot change the members.
+  # false keeps the administrator's key out of the members' pods. Then kvctl cannot run there, and members.sh starts a pod of its own.
   clientInMembers: true
 
 auth:

@@ -88,7 +88,7 @@
 {{- end -}}
 {{- end -}}
 {{- else if eq (dig "spec" "updateStrategy" "rollingUpdate" "partition" 0 $set | int) 99 -}}
-{{- fail "an unfinished 'members.sh rollback' holds all restarts back, so this upgrade would not reach the members. Run it again" -}}
+{{- fail (printf "an unfinished 'members.sh rollback' holds all restarts back, so this upgrade would not reach the members. Run it again, or end it with: kubectl -n %s patch statefulset %s --patch 'spec: {updateStrategy: {rollingUpdate: {partition: 0}}}'" $namespace $name) -}}
 {{- end -}}
 
 {{- with dig "metadata" "annotations" "kvstore/storage" "" $set -}}

@@ -10,7 +10,8 @@ metadata:
   name: {{ $name }}
   labels: {{ include "kvstore.labels" . }}
   {{- if not .Values.plainManifests }}
-  annotations: {kvstore/storage: {{ include "kvstore.storage" . | toJson }}, kvstore/chart: {{ toJson .Chart.Name }}}
+  annotations: {kvstore/storage: {{ include "kvstore.storage" . | toJson }}, kvstore/chart: {{ toJson .Chart.Name }}
+    {{- if not $hasClient }}, kvstore/client-secret: {{ include "kvstore.clientSecret" . | toJson }}{{ end }}}
   {{- end }}
 spec:
   serviceName: {{ $name }}-peers

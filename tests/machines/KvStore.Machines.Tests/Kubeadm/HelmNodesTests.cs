@@ -29,11 +29,13 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await UpgradeAsync();
         (await DrainAsync("Pending")).Should().HaveCount(3);
         await RollBackAsync();
+        await RollBackAFinishedUpgradeAsync();
         await ResizeAsync();
 
         (await ShellAsync("sort -u ready")).Should().Be("2\n3");
         var acknowledged = await _cluster.AcknowledgedAsync();
         (await _cluster.StoredAsync()).Should().Contain(acknowledged);
+        await RejoinAsDoctorAdvisesAsync();
         await RestoreAsync(acknowledged);
         await RollBackWithoutTheScriptAsync();
         _cluster.BlocksRun.Should().Contain("restore");
@@ -87,6 +89,7 @@ public sealed class HelmNodesTests : IAsyncDisposable
             podSecurityContext: {runAsUser: 1000650000, fsGroup: 1000650000}
             networkPolicy: {enabled: true}
             commonLabels: {team: shop}
+            tls: {clientInMembers: false}
             YAML
             """);
         await _cluster.BlockAsync("upgrade");
@@ -107,6 +110,18 @@ public sealed class HelmNodesTests : IAsyncDisposable
     {
         await FailAnUpgradeAsync();
         await _cluster.RefusedAsync("helm rollback kvstore $(cat good)", "members.sh rollback");
+        await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
+        await ShouldRunTheReleaseAsync();
+    }
+
+    /// <summary>All members have the new image, and then one cannot start with it any more.</summary>
+    private async Task RollBackAFinishedUpgradeAsync()
+    {
+        await Task.WhenAll(_cluster.Nodes.Select(static node => node.ShellAsync("ctr -n k8s.io images tag localhost/kvstore:$VERSION localhost/kvstore:brief")));
+        await ShellAsync($"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=brief,image.pullPolicy=Never; kubectl rollout status statefulset/kvstore");
+        await Task.WhenAll(_cluster.Nodes.Select(static node => node.ShellAsync("ctr -n k8s.io images remove localhost/kvstore:brief")));
+        await ShellAsync("kubectl delete pod kvstore-0");
+        await _cluster.First.UntilAsync("kubectl get pod kvstore-0 | grep ErrImageNeverPull");
         await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
         await ShouldRunTheReleaseAsync();
     }
@@ -149,6 +164,21 @@ public sealed class HelmNodesTests : IAsyncDisposable
             curl -fsS http://kvstore-2.kvstore-peers.kvstore.svc.cluster.local:2381/metrics | awk '/^kvstore_memory_budget_bytes/ { print $2 / 2^20 }' | grep -x 1024
             """.Trim());
         await ShellAsync("kubectl rollout status statefulset/kvstore");
+    }
+
+    /// <summary>The advice must work from any namespace.</summary>
+    private async Task RejoinAsDoctorAdvisesAsync()
+    {
+        const string Advice = """outside client doctor -w json | jq -r '.findings[] | select(.name == "MemberDown").advice' | grep -o '`KVSTORE[^`]*`' | tr -d '`' """;
+        await ShellAsync("kubectl delete pod/kvstore-1 persistentvolumeclaim/data-kvstore-1");
+        await ShellAsync($"""
+            until advice=$(set +o pipefail; {Advice}); [ -n "$advice" ]; do [ $SECONDS -lt 300 ]; sleep 1; done
+            kubectl config set-context --current --namespace default
+            eval "$advice"
+            kubectl config set-context --current --namespace kvstore
+            """);
+        await _cluster.First.UntilAsync("[ $(kubectl get pods -l app.kubernetes.io/name=kvstore | grep -c 1/1) = 3 ]");
+        (await ShellAsync("outside client doctor -w json || :")).Should().Contain("\"findings\"").And.NotContain("MemberDown");
     }
 
     private async Task RestoreAsync(string[] acknowledged)
