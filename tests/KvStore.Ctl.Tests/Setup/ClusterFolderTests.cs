@@ -45,19 +45,25 @@ public sealed class ClusterFolderTests : IDisposable
     }
 
     [Fact]
-    public async Task Create_CorrectsMistypedMembers_UntilOneHasJoined()
+    public async Task Create_CorrectsMistypedMembers_UnlessOneRunsOrHasJoined()
     {
-        await _machine.InFolderAsync("cluster", "create", "member1=10.0.0.1", "membr2=10.0.0.2", "member3=10.0.0.33");
-        var (authority, token) = (await File.ReadAllTextAsync(PathOf("ca.crt")), Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"]);
-        (await _machine.RefusedAsync(In(Three))).Should().Contain("add --correct");
+        string[] right = ["cluster", "create", _machine.Address("member1"), "member2=127.0.0.2", "member3=127.0.0.3"];
+        await _machine.InFolderAsync([.. right[..3], "membr2=127.0.0.2", "member3=127.0.0.33"]);
+        var (authority, settings) = (await File.ReadAllTextAsync(PathOf("ca.crt")), Member("member1").Settings);
+        (await _machine.RefusedAsync(In(right))).Should().Contain("add --correct");
+        using (var started = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, new Uri(settings["ETCD_LISTEN_PEER_URLS"]).Port))
+        {
+            started.Start();
+            (await _machine.RefusedAsync(In([.. right, "--correct"]))).Should().Contain("member1 has started already");
+        }
 
-        await _machine.ChangesOnceAsync(In([.. Three, "--correct"]));
-        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :; grep -lF 10.0.0.33 cluster/* || :")).Should().Be(authority + "0\n");
-        Certificate("member3").MatchesHostname("10.0.0.3").Should().BeTrue();
-        Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"].Should().NotBe(token);
+        await _machine.ChangesOnceAsync(In([.. right, "--correct"]));
+        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :; grep -lF 127.0.0.33 cluster/* || :")).Should().Be(authority + "0\n");
+        Certificate("member3").MatchesHostname("127.0.0.3").Should().BeTrue();
+        Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"].Should().NotBe(settings["ETCD_INITIAL_CLUSTER_TOKEN"]);
 
         await _machine.ShellAsync("""sed -i '0,/"new"/s//"existing"/' cluster/cluster.json""");
-        (await _machine.RefusedAsync(In([.. Three[..^1], "--correct"]))).Should().Contain("Change them with");
+        (await _machine.RefusedAsync(In([.. right[..3], "--correct"]))).Should().Contain("Change them with");
     }
 
     [Theory]

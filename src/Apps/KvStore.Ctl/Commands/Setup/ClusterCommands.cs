@@ -1,8 +1,12 @@
+using System.Net.Sockets;
+
 namespace KvStore.Ctl;
 
 /// <summary>Commands that keep a cluster's folder. `add` and `remove` change the cluster first, so a run after a kill only has to repeat the rest.</summary>
 internal static class ClusterCommands
 {
+    private static readonly TimeSpan ConnectMax = TimeSpan.FromSeconds(1);
+
     private static readonly Option<bool> Correct = Flag.Boolean("--correct", "Replace the folder's members with these, if no member has started yet");
     private static readonly Option<bool> Offline = Flag.Boolean("--offline", "Change only the folder, and call no cluster: before a restore onto other machines");
     private static readonly Option<string> Replace = Flag.Text("--replace", "", "The name of a member that is removed when the new one has caught up; with --offline, at once");
@@ -43,6 +47,13 @@ internal static class ClusterCommands
                     + " them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir");
             }
 
+            if (members.Find(member => record.Members.Exists(known => Is(known, member)) && IsListening(member)) is { } running)
+            {
+                throw Outcome.Refusal(
+                    $"{running.Name} has started already. If a majority runs, take the wrong member out with \"kvctl cluster remove\", and add the right one with \"add\". "
+                    + "Otherwise stop the members, move their data away, and run this again");
+            }
+
             record.Members.FindAll(known => !members.Exists(member => Is(known, member))).ForEach(known => DropFiles(folder, known.Name));
             record = null;
         }
@@ -68,6 +79,20 @@ internal static class ClusterCommands
         const string Next = "; next, copy each NAME.member to its machine, and run \"kvctl member install NAME.member\" there";
         return isNew ? outcome with { Text = outcome.Text + Next } : outcome;
     }
+
+    /// <summary>A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port open to this machine.</summary>
+    private static bool IsListening(MemberAddress member) => new[] { member.PeerUrl, member.ClientUrl }.Select(static url => new Uri(url)).Any(static url =>
+    {
+        using var client = new TcpClient();
+        try
+        {
+            return client.ConnectAsync(url.IdnHost, url.Port).Wait(ConnectMax);
+        }
+        catch (AggregateException failed) when (failed.InnerException is SocketException)
+        {
+            return false;
+        }
+    });
 
     private static bool HasJust(ClusterRecord record, List<MemberAddress> members) =>
         record.Members.Count == members.Count && members.TrueForAll(member => record.Members.Exists(known => Is(known, member)));

@@ -77,8 +77,8 @@ internal static class MemberMachineCommands
         catch (SocketException failed) when (failed.SocketErrorCode == SocketError.AddressNotAvailable)
         {
             throw Outcome.Refusal(
-                $"{path} is for {file.Name} at {address}, and this machine does not have that address; install its own file, "
-                + "or correct a mistyped address with \"kvctl cluster create --correct\"");
+                $"{path} is for {file.Name} at {address}, and this machine does not have that address; install its own file. "
+                + "If the address is mistyped, correct it with \"kvctl cluster remove\" and \"add\", or with \"kvctl cluster create --correct\" if no member has started");
         }
         catch (SocketException)
         {
