@@ -121,6 +121,8 @@ internal static class MakeMirrorCommand
             {
                 if (total == mirror.Total && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended).ConfigureAwait(false) is { } cause)
                     await call.Progress.InsertAsync(WarningLine.Of($"cannot reach the {role}; still trying", "error", cause)).ConfigureAwait(false);
+                else if (total == mirror.Total && role == "destination" && mirror.Refusal is { } refusal)
+                    await call.Progress.InsertAsync(WarningLine.Of("the destination refuses the changes; still trying", "error", refusal)).ConfigureAwait(false);
                 total = mirror.Total;
             }
             while (await timer.WaitForNextTickAsync(ended).ConfigureAwait(false));
@@ -165,6 +167,9 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     private long _pendingBytes;
     private long _total;
     private long _revision;
+
+    /// <summary>Why the destination has not taken the present transaction yet.</summary>
+    public string? Refusal { get; private set; }
 
     /// <summary>Puts and deletes that the destination has confirmed.</summary>
     public long Total => Interlocked.Read(ref _total);
@@ -256,10 +261,12 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
             }
             catch (GrpcException away) when (away.IsPassing())
             {
+                Refusal = away.Message;
                 await Task.Delay(destination.Options.ResumePause, destination.Options.Time, stopping).ConfigureAwait(false);
             }
         }
 
+        Refusal = null;
         Interlocked.Add(ref _total, _pending.Count);
         _pending.Clear();
         _pendingBytes = 0;

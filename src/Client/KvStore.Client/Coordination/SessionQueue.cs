@@ -17,7 +17,7 @@ namespace KvStore.Client;
 /// </remarks>
 internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
-    /// <summary>Repeats of a write after errors that are no outage, such as an answer that is too large. Enough for a reset stream. A guess.</summary>
+    /// <summary>Repeats after errors that are no outage, such as a busy member or an answer that is too large. Enough for a reset stream. A guess.</summary>
     private const int LastingRepeatsMax = 4;
 
     private readonly KvCalls _kv = session.Client.Kv;
@@ -226,7 +226,7 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             }
             catch (GrpcException away) when (away.IsPassing() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
             {
-                if (WriteOutcomes.MayLast(away) && ++lasting > LastingRepeatsMax)
+                if ((WriteOutcomes.MayLast(away) || away.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)) && ++lasting > LastingRepeatsMax)
                     throw;
                 await PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
             }
