@@ -74,6 +74,7 @@ public sealed class CatchingUpTests : IDisposable
         (await replacing.WaitAsync(_patience.Token)).Should().Be(0, replace.Errors);
         replace.Errors.Should().ContainAll($"member {id} cannot catch up (", $"member {id} is catching up: ");
         leader.Process.Errors.Split("sending database snapshot").Should().HaveCount(2);
+        await UntilAsync([], joiner.Endpoint, Ignored);
     }
 
     private async Task UntilLoggedAsync(string text, params ServerProcess[] members)

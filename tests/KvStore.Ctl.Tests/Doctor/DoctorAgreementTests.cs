@@ -1,4 +1,6 @@
 using System.Text.RegularExpressions;
+using KvStore.Grpc.Client;
+using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 using static KvStore.Ctl.Tests.Consultation;
 
@@ -52,6 +54,36 @@ public sealed class DoctorAgreementTests : IDisposable
 
         await RejoinAsync(members[2], await found.FollowAsync("MembersDiffer", members[0].Endpoint, "member"));
         (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
+    }
+
+    /// <summary>etcd's alarm may name a sound member, as here. KvStore's names the one that differs from a majority.</summary>
+    [Theory]
+    [InlineData(true, "m2", "MembersDiffer")]
+    [InlineData(false, "m3", "AlarmRaised")]
+    public async Task AlarmCorrupt_EndsAsAdvised_WithoutLosingASoundMember(bool isEtcd, string named, string followed)
+    {
+        var members = await RestoreAsync(isEtcd, missingPuts: 0);
+        var endpoint = members[0].Endpoint;
+        using var client = ClientOf(members[0]);
+        using var channel = new GrpcChannel(endpoint);
+        var id = (await client.Cluster.ListAsync(new())).Members.Single(member => member.Name == named).ID;
+        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt, MemberID = id };
+        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
+
+        var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], endpoint, Usual);
+        found.AdviceOf("AlarmRaised").Contains("member remove", StringComparison.Ordinal).Should().Be(!isEtcd);
+        await members[2].KillAsync();
+        var settings = await found.FollowAsync(followed, endpoint, "member");
+        await RejoinAsync(members[2], settings, () => found.FollowAsync("AlarmRaised", endpoint, "alarm"));
+        await UntilAsync([], endpoint, Usual);
+    }
+
+    [Fact]
+    public async Task Member_WithAnotherCompaction_Differs()
+    {
+        var members = await RestoreAsync(isEtcd: true, missingPuts: 0, isOddCompacted: true);
+        (await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual)).TextOf("MembersDiffer")
+            .Should().Be("m3: has other data than the majority: the last compaction is at revision 0 on m1, m2; 2 on m3.");
     }
 
     [Fact]
@@ -123,6 +155,10 @@ public sealed class DoctorAgreementTests : IDisposable
         await _members[^1].TerminateAsync();
         await StartAsync(members[2].With());
         await UntilAsync([], all, Usual + ",PeerUrlUnreachable");
+
+        await Task.WhenAll(_members.Select(static member => member.KillAsync()));
+        await StartAsync([.. members.Select(static member => member.With("--election-timeout=3000"))]);
+        await UntilAsync([], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
 
     /// <summary>The member has a small disk in a namespace of its own. The test reaches it through the member's root.</summary>
@@ -148,9 +184,9 @@ public sealed class DoctorAgreementTests : IDisposable
     private ServerProcess[] Cluster(bool isEtcd) => ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
 
     /// <summary>The third member gets a file with another value, and without the last puts.</summary>
-    private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts)
+    private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts, bool isOddCompacted = false)
     {
-        var (members, sound, odd) = (Cluster(isEtcd), await SnapshotAsync("sound", missingPuts), await SnapshotAsync("odd", 0));
+        var (members, sound, odd) = (Cluster(isEtcd), await SnapshotAsync("sound", missingPuts), await SnapshotAsync("odd", 0, isOddCompacted));
         static string Peer(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
         foreach (var member in members)
         {
@@ -165,20 +201,23 @@ public sealed class DoctorAgreementTests : IDisposable
         return await StartAsync(members);
     }
 
-    private async Task<string> SnapshotAsync(string value, int furtherPuts)
+    private async Task<string> SnapshotAsync(string value, int furtherPuts, bool isCompacted = false)
     {
         var server = (await StartAsync(ServerProcess.OneMember(Checkout.Server, _folder.Combine(value))))[0];
         using var client = ClientOf(server);
         await Task.WhenAll(Enumerable.Range(0, 1 + furtherPuts).Select(_ => client.Kv.PutAsync("key", value)));
+        if (isCompacted)
+            (await new CtlRun().RunAtAsync(server.Endpoint, "compaction", "2", "--physical")).Should().Be(0);
         (await new CtlRun().RunAtAsync(server.Endpoint, "snapshot", "save", _folder.Combine(value + ".db"))).Should().Be(0);
         await server.KillAsync();
         return _folder.Combine(value + ".db");
     }
 
     /// <summary>Starts a member with an empty directory, and the settings that `member add` has printed.</summary>
-    private async Task RejoinAsync(ServerProcess member, string printed)
+    private async Task RejoinAsync(ServerProcess member, string printed, Func<Task>? beforeStart = null)
     {
         await member.KillAsync();
+        await (beforeStart?.Invoke() ?? Task.CompletedTask);
         var settings = Regex.Matches(printed, "ETCD_(\\w+)=\"(.*)\"").Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
         await StartAsync(member.With([$"--data-dir={_folder.Combine("empty")}", .. settings]));
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using KvStore.Client;
 using KvStore.Grpc;
@@ -176,7 +177,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("https://db-kvstore-0.db-kvstore-peers.prod.svc:2380", "/certs/tls.crt", "m1", "`STATEFULSET=db-kvstore bash kvstore/members.sh rejoin m1`")]
+    [InlineData("https://db-kvstore-0.db-kvstore-peers.prod.svc:2380", "/certs/tls.crt", "m1", "`KVSTORE_NAMESPACE=prod STATEFULSET=db-kvstore bash kvstore/members.sh rejoin m1`")]
     [InlineData("https://10.0.0.1:2380", "/etc/kvstore/certs/m2.crt", "m1", "`kvctl cluster add NEW=HOST --replace m1`")]
     [InlineData("https://10.0.0.1:2380", "/pki/peer.crt", "m1", "`kvctl member remove 1` and `kvctl member add m1 --peer-urls https://10.0.0.1:2380`")]
     [InlineData("https://a$(b):2380", "/pki/peer.crt", "m1; reboot", "`kvctl member add NAME --peer-urls URLS`")]
@@ -198,6 +199,36 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     {
         MemberReading With(double bytes) => Sound(1) with { Metrics = Page((DiskChecks.FreeBytes, bytes), ("kvstore_disk_size_bytes", size)) };
         Found(With(free) with { Earlier = With(freeBefore), Watched = TimeSpan.FromSeconds(seconds) }).Should().Be(expected);
+    }
+
+    /// <summary>If m3 is ahead, writes may close the gap before m2 is read, and only m1 is seen to be lower.</summary>
+    [Theory]
+    [InlineData(new ulong[] { 3 }, "The members have different data")]
+    [InlineData(new ulong[] { 2, 3 }, "m1: has other data than the majority")]
+    public void Member_WithALowerRevision_IsNamedOnlyAgainstAMajority(ulong[] lowerThan, string expected)
+    {
+        ExaminedMember[] members = [Listed(1, isUp: true) with { Reading = Sound(1) with { LowerThan = lowerThan } }, Listed(2, isUp: true), Listed(3, isUp: true)];
+        Doctor.Judge(new ExaminedCluster(Now, members, []) { Compared = [.. members.Select(static member => member.Reading!)] }, ignored: [])
+            .Findings.Should().ContainSingle().Which.Text.Should().StartWith(expected);
+    }
+
+    [Theory]
+    [InlineData(true, "Critical QuorumAtRisk, Warning MemberDown")]
+    [InlineData(false, "Warning Unreachable")]
+    public void Member_WithoutMetricsOrAnswer_IsDownOnlyIfOthersAnswerAtTheirOwnUrls(bool isAdvertised, string expected) => Names(JudgeListed(
+        [Listed(1, isUp: false), .. new ulong[] { 2, 3 }.Select(id => Listed(id, isUp: true) with { Reading = Sound(id) with { Metrics = null }, IsAdvertised = isAdvertised })]))
+        .Should().Be(expected);
+
+    [Theory]
+    [InlineData(SocketError.ConnectionRefused, "Writes have stopped.")]
+    [InlineData(SocketError.HostNotFound, "The others may serve where they can be reached.")]
+    public void Writes_HaveStopped_OnlyIfTheMissingMembersRefuseConnections(SocketError error, string expected)
+    {
+        var missing = new MemberReading(EndpointName.Parse("https://127.0.0.1:1")) { StatusFailure = new SocketException((int)error) };
+        JudgeListed(
+                Listed(1, isUp: true) with { Reading = Sound(1) with { ReadFailure = new IOException() } },
+                Listed(2, isUp: false) with { Reading = missing }, Listed(3, isUp: false) with { Reading = missing })
+            .Findings.Single(static finding => finding.Name == "QuorumAtRisk").Text.Should().EndWith(expected);
     }
 
     [Fact]

@@ -70,6 +70,10 @@ public sealed class DoctorClusterTests : IDisposable
         }
         while (!found.TextOf("MemberDown").Contains("x509", StringComparison.Ordinal) && !patience.IsCancellationRequested);
         found.Output.Should().Contain("It runs, but its certificate or its CA is wrong.");
+
+        await stranger.KillAsync();
+        await StartAsync(members[2].With());
+        await UntilAsync([], "https://" + members[0].Endpoint, $"{Open},{Slow}", "--cacert", _folder.Combine("ca.crt"));
     }
 
     [Fact]
@@ -95,6 +99,13 @@ public sealed class DoctorClusterTests : IDisposable
         await members[1].KillAsync();
         var two = await UntilAsync(["NoLeader", "QuorumAtRisk", "MemberDown"], endpoint, Ignored, [.. tls, "--command-timeout=2s"]);
         two.TextOf("QuorumAtRisk").Should().EndWith("Writes have stopped.");
+
+        await StartAsync(members[1].With(), members[2].With());
+        await UntilAsync(["CertificateExpires"], endpoint, Slow, tls);
+        File.Delete(_folder.Combine("member.crt"));
+        File.Delete(_folder.Combine("member.key"));
+        await TestCertificates.MakeAsync(_folder.Path, "member", "member", "127.0.0.1");
+        await UntilAsync([], endpoint, Slow, tls);
     }
 
     /// <summary>The second member advertises a client port at which nothing listens, and its peer port is behind a slow link.</summary>
@@ -105,7 +116,7 @@ public sealed class DoctorClusterTests : IDisposable
         await using var link = new FaultyLink(plain[1].PeerPort);
         link.Set(LinkFault.Delays);
         var (initial, closed) = ($"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}", $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        await StartAsync(plain[0].With(initial), plain[1].With(initial, $"--initial-advertise-peer-urls=http://{link.Endpoint}", $"--advertise-client-urls={closed}"));
+        var members = await StartAsync(plain[0].With(initial), plain[1].With(initial, $"--initial-advertise-peer-urls=http://{link.Endpoint}", $"--advertise-client-urls={closed}"));
 
         var hidden = await UntilAsync(["Unreachable", "EvenVoters", "NoTls", "NoAuthentication"], plain[0].Endpoint, Slow);
         hidden.TextOf("Unreachable").Should().Be($"m2: no answer at {closed} (connection refused), but it is connected to other members.");
@@ -114,6 +125,11 @@ public sealed class DoctorClusterTests : IDisposable
         var both = $"{plain[0].Endpoint},{plain[1].Endpoint}";
         var slow = await UntilAsync(["PeersSlow", "EvenVoters"], both, $"{Open},{Machine},LogSyncSlow,StoreWriteSlow", "--interval=2s");
         slow.TextOf("PeersSlow").Should().MatchRegex(@"m\d: \d+ of \d+ round trips to m\d .* took longer than \d+ ms\.");
+        // The members count slow round trips from their start.
+        link.Set(LinkFault.None);
+        await Task.WhenAll(members.Select(static member => member.TerminateAsync()));
+        await StartAsync(members[0].With(), members[1].With());
+        await UntilAsync(["EvenVoters"], both, $"{Open},{Machine},LogSyncSlow,StoreWriteSlow");
 
         await SucceedAsync(plain[0].Endpoint, "member", "add", "m3", "--learner", $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}");
         var unstarted = await UntilAsync(["MemberNotStarted", "EvenVoters"], both, $"{Open},{Slow}");
@@ -157,6 +173,8 @@ public sealed class DoctorClusterTests : IDisposable
         Set(LinkFault.Freezes);
         var sick = await UntilAsync(["MemberSick", "EvenVoters"], endpoint, Ignored, "--command-timeout=2s");
         sick.TextOf("MemberSick").Should().MatchRegex(@"^m1.*: a linearizable read failed \(.+\)\.$");
+        Set(LinkFault.None);
+        await UntilAsync(["EvenVoters"], endpoint, Ignored);
     }
 
     /// <summary>The second member runs a copy of the program in which the last digit of the release is changed.</summary>
@@ -174,6 +192,10 @@ public sealed class DoctorClusterTests : IDisposable
         var name = isEtcd ? "etcd" : "KvStore";
         (await UntilAsync(["EvenVoters", "MixedReleases"], members[0].Endpoint, $"{Open},{Slow}")).TextOf("MixedReleases")
             .Should().Be($"The members run different releases: {name} {release} on m1; {name} {other} on m2.");
+
+        await _members[1].TerminateAsync();
+        await StartAsync(members[1]);
+        await UntilAsync(["EvenVoters"], members[0].Endpoint, $"{Open},{Slow}");
     }
 
     /// <summary>The same peer URL and token give the same member ID in both clusters.</summary>
@@ -191,6 +213,11 @@ public sealed class DoctorClusterTests : IDisposable
 
         var found = await UntilAsync(["QuorumAtRisk", "ForeignMember"], members[0].Endpoint, $"{Open},{Slow}");
         found.TextOf("ForeignMember").Should().Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
+
+        await _members[^1].KillAsync();
+        await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");
+        await StartAsync(members[2].With($"--data-dir={_folder.Combine("empty")}", "--initial-cluster-state=existing"));
+        await UntilAsync([], members[0].Endpoint, $"{Open},{Slow}");
     }
 
     private static async Task<string> SucceedAsync(string endpoint, params string[] words)

@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
-using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 using static KvStore.Ctl.Tests.Consultation;
@@ -61,7 +60,7 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     }
 
     [Fact]
-    public async Task Keys_NearTheMemoryLimit_AreFound_AndSoIsTheAlarmCorrupt()
+    public async Task Keys_NearTheMemoryLimit_AreFound_UntilSomeAreCompactedAway()
     {
         using var member = await StartAsync(NewMember(Checkout.Server, "--memory-bytes=67108864", "--max-txn-ops=1000"));
         using var client = ClientOf(member);
@@ -71,13 +70,13 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
         }
 
-        (await UntilAsync(["KeyMemoryLow"], member.Endpoint, Usual)).TextOf("KeyMemoryLow").Should().MatchRegex(@"^single: the keys use \d\d % of their memory");
+        var low = await UntilAsync(["KeyMemoryLow"], member.Endpoint, Usual);
+        low.TextOf("KeyMemoryLow").Should().MatchRegex(@"^single: the keys use \d\d % of their memory");
 
-        using var channel = new GrpcChannel(member.Endpoint);
-        var id = (await client.Maintenance.StatusAsync()).Header.MemberId;
-        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt, MemberID = id };
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
-        (await UntilAsync(["AlarmRaised", "KeyMemoryLow"], member.Endpoint, Usual)).TextOf("AlarmRaised").Should().StartWith("single: the alarm CORRUPT");
+        for (var batch = 0; batch < 20; batch++)
+            await client.Kv.DeleteAsync(KeyRange.Between($"{batch * 1000:d50}", $"{(batch + 1) * 1000:d50}"));
+        await low.FollowAsync("KeyMemoryLow", member.Endpoint, "compaction", ("REVISION", (await client.Kv.PutAsync("last", "")).Revision.Value));
+        await UntilAsync([], member.Endpoint, Usual);
     }
 
     /// <summary>A sync that is held and released takes 50 ms. The archive's folder becomes a file, so nothing can be written into it.</summary>
@@ -116,6 +115,14 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         stalled.TextOf("MemberStalled").Should().Contain("the write-ahead log has not synced");
         disk.Release();
         await Task.WhenAny(held);
+        File.Delete(archive);
+        Directory.Move(archive + ".lost", archive);
+        await UntilAsync([], member.Endpoint, Usual);
+
+        // To move to a faster disk, a member is started again.
+        await member.TerminateAsync();
+        using var moved = await StartAsync(NewMember(Checkout.Server));
+        await UntilAsync([], moved.Endpoint, $"{Open},{Machine},StoreWriteSlow");
     }
 
     [Fact]

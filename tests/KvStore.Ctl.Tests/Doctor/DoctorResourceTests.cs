@@ -90,6 +90,9 @@ public sealed class DoctorResourceTests : IDisposable
 
         var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, $"{Open},{Machine},LogSyncSlow");
         slow.TextOf("StoreWriteSlow").Should().MatchRegex(@"^single: \d+ of \d+ writes to the store since the member's start took longer than 256 ms\.$");
+
+        await member.TerminateAsync();
+        await UntilAsync([], (await StartAsync(NewMember())).Member.Endpoint, $"{Open},{Machine},LogSyncSlow");
     }
 
     /// <summary>While the archive's folder is a file, more changes come than the queue holds.</summary>

@@ -14,13 +14,13 @@ internal static class CrossExamination
     /// </summary>
     public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
-        var (readers, seen) = (visits.Where(static visit => visit.Reading.HasRead).ToList(), 0L);
+        var (readers, seen) = (visits.Where(static visit => visit.Reading.HasRead).ToList(), new Dictionary<ulong, long>());
         for (var round = 0; round < 2 && readers.Count > 1; round++)
         {
             foreach (var visit in readers.ToList())
             {
                 if (await visit.ReadRevisionAsync(seen, stopping).ConfigureAwait(false) is { } revision)
-                    seen = Math.Max(seen, revision);
+                    seen[visit.Reading.Id!.Value] = revision;
                 else
                     readers.Remove(visit);
             }
@@ -43,7 +43,27 @@ internal static class CrossExamination
         // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd have kept an older hash.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping).ConfigureAwait(false))
             return;
+        await CompareCompactionsAsync(able.FindAll(static visit => visit.Reading is { HasRead: true, MayNotRead: false }), hashing, stopping).ConfigureAwait(false);
         able.ForEach(visit => visit.SkipHash(visit.Reading.WhyNoHash ?? (able.Count > 1 ? "no common revision; try again" : "no other member gives one")));
+    }
+
+    /// <summary>After a linearizable read, a server has applied every compaction that another one showed before. Only a hash tells the last one.</summary>
+    private static async Task CompareCompactionsAsync(List<MemberVisit> visits, Hashing hashing, CancellationToken stopping)
+    {
+        List<long?> Compactions() => visits.ConvertAll(static visit => visit.Reading.Hash is { } hash ? Math.Max(hash.CompactRevision, 0) : (long?)null);
+
+        var before = Compactions();
+        if (before.Contains(null) || before.Distinct().Count() < 2)
+            return;
+        foreach (var visit in visits)
+        {
+            if (await visit.ReadRevisionAsync(new Dictionary<ulong, long>(), stopping).ConfigureAwait(false) is null)
+                return;
+        }
+
+        await TryHashAsync(visits, revision: 0, hashing, stopping).ConfigureAwait(false);
+        foreach (var (visit, compaction) in Compactions().SequenceEqual(before) ? visits.Zip(before) : [])
+            visit.NoteOddCompaction(compaction);
     }
 
     private static string? ObstacleOf(MemberReading reading, ulong committed) =>

@@ -57,6 +57,7 @@ internal sealed class Examination(Invocation call) : IDisposable
             [.. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
             {
                 IsForeign = IsForeign(pair.Visit?.Reading, clusterId), IsGiven = given.Contains(pair.Visit!),
+                IsAdvertised = pair.Visit is not null && IsAdvertised(pair.Visit, pair.Member),
             })],
             [.. strays.Select(static visit => visit.Reading)])
         {

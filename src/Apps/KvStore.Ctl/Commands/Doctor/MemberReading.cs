@@ -40,8 +40,11 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>Two statuses in a row had the same entry and revision, and nothing was left to apply.</summary>
     public bool IsAtRest { get; init; }
 
-    /// <summary>A linearizable read showed a lower revision than one before it at any server.</summary>
-    public bool HasReadStale { get; init; }
+    /// <summary>The members at which a linearizable read showed a higher revision than a later one here.</summary>
+    public IReadOnlyList<ulong> LowerThan { get; init; } = [];
+
+    /// <summary>Set only if it has stayed another one than at other servers, across linearizable reads at all of them.</summary>
+    public long? OddCompaction { get; init; }
 
     /// <summary>Reads are refused for this user, so they show no revision.</summary>
     public bool MayNotRead { get; init; }
@@ -86,6 +89,9 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>A frozen process gives no answer of any kind, while a wrong address or certificate gives an error.</summary>
     public bool IsSilent => StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut } or OperationCanceledException
         or GrpcException { Code: StatusCode.DeadlineExceeded };
+
+    /// <summary>Only this shows that nothing runs at the address. A name or a route may be missing only from here.</summary>
+    public bool IsRefused => StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
     public double? UptimeSeconds(DateTimeOffset now) => Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
 

@@ -90,12 +90,13 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
-    /// <summary>The revision of a linearizable read, which must be at least <paramref name="seen"/>. Null if it fails.</summary>
-    public async Task<long?> ReadRevisionAsync(long seen, CancellationToken stopping)
+    /// <summary>The revision of a linearizable read, which must be at least those <paramref name="seen"/> at any member. Null if it fails.</summary>
+    public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
         var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token)).ConfigureAwait(false);
-        Reading = Reading with { HasReadStale = Reading.HasReadStale || answer?.Header?.Revision < seen, MayNotRead = IsAboutUsers(failure) };
+        var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision).Select(static earlier => earlier.Key);
+        Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
         return answer?.Header?.Revision;
     }
 
@@ -109,6 +110,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
         Reading = Reading with { Hash = hash, WhyNoHash = hash is not null ? null : IsAboutUsers(failure) ? "it needs the role root" : MemberReading.Words(failure) };
     }
+
+    public void NoteOddCompaction(long? revision) => Reading = Reading with { OddCompaction = revision };
 
     public void SkipHash(string? why) => Reading = Reading with { Hash = null, WhyNoHash = why };
 

@@ -22,7 +22,7 @@ internal static class AgreementChecks
                 + "Those that were members must join again with an empty data directory.")];
         }
 
-        var difference = OfRevisions(cluster) ?? OfReads(cluster, serving) ?? OfHashes(cluster) ?? OfUsers(cluster, serving);
+        var difference = OfRevisions(cluster) ?? OfHashes(cluster) ?? OfReads(cluster, serving) ?? OfCompactions(cluster) ?? OfUsers(cluster, serving);
         return difference is null ? OfLearners(cluster, serving) : [difference];
     }
 
@@ -48,8 +48,14 @@ internal static class AgreementChecks
             .Select(same => Difference(cluster, Invariant($"after entry {same.Key} of the log, the revision is"), Sides(same, static reading => Invariant($"{reading.Status!.Header.Revision}"))))
             .FirstOrDefault(static symptom => symptom is not null);
 
+    /// <summary>A member that is lower than only one other may be the sound one: under writes, the rest can catch up with that other between two reads.</summary>
     private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) => Difference(
-        cluster, "in linearizable reads one after the other, the revision is", Sides(serving, static reading => reading.HasReadStale ? "lower than before" : "the highest"));
+        cluster, "in linearizable reads one after the other, the revision is", Sides(serving, static reading => reading.LowerThan.Count > 0 ? "lower than before" : "the highest"),
+        mayName: serving.TrueForAll(reading => reading.LowerThan.Count == 0 || IsMajority(cluster, reading.LowerThan)));
+
+    private static Symptom? OfCompactions(ExaminedCluster cluster) => Difference(
+        cluster, "the last compaction is at revision",
+        Sides(cluster.Compared.Where(static reading => reading.OddCompaction is not null), static reading => Invariant($"{reading.OddCompaction}")));
 
     private static Symptom? OfHashes(ExaminedCluster cluster) =>
         cluster.Compared.Where(static reading => reading.Hash is not null).ToList() is [var first, ..] hashed
@@ -75,18 +81,23 @@ internal static class AgreementChecks
     private static List<IGrouping<string, MemberReading>>? Sides(IEnumerable<MemberReading> readings, Func<MemberReading, string> fact) =>
         readings.GroupBy(fact).OrderByDescending(static side => side.DistinctBy(static reading => reading.Id).Count()).ToList() is { Count: > 1 } sides ? sides : null;
 
-    private static Symptom? Difference(ExaminedCluster cluster, string what, List<IGrouping<string, MemberReading>>? sides)
+    private static Symptom? Difference(ExaminedCluster cluster, string what, List<IGrouping<string, MemberReading>>? sides, bool mayName = true)
     {
         if (sides is null)
             return null;
-        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).ToList();
-        var hasMajority = voters.Count(voter => sides[0].Any(reading => reading.Id == voter.Member.ID)) > voters.Count / 2;
+        var hasMajority = mayName && IsMajority(cluster, sides[0].Select(static reading => reading.Id!.Value));
         var odd = hasMajority ? cluster.Members.FirstOrDefault(member => sides[1].Any(reading => reading.Id == member.Member.ID))?.Member : null;
         return odd is null
             ? new(Ailment.MembersDiffer, Severity.Critical, Member: null, $"The members have different data: {what} {Describe(cluster, sides)}.",
-                $"No majority is known to agree. Stop the writers, and save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}")
+                $"No majority is known to agree. Stop the writers, and run `kvctl doctor --hash`. If that names no member, save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}")
             : new(Ailment.MembersDiffer, Severity.Critical, cluster.NameOf(odd.ID), $"has other data than the majority: {what} {Describe(cluster, sides)}.",
                 $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}");
+    }
+
+    private static bool IsMajority(ExaminedCluster cluster, IEnumerable<ulong> members)
+    {
+        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).Select(static member => member.Member.ID).ToList();
+        return voters.Intersect(members).Count() > voters.Count / 2;
     }
 
     private static string Describe(ExaminedCluster cluster, List<IGrouping<string, MemberReading>> sides) =>

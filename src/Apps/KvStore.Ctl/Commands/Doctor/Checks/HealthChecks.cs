@@ -45,9 +45,10 @@ internal static partial class HealthChecks
 
     private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) => cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
     {
-        { } named => $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
-        _ when id != 0 => "That member is gone, so run `kvctl alarm disarm`.",
-        _ => $"Compare the members with `kvctl doctor --hash`. If they agree, run `kvctl alarm disarm`. If no majority does, {cluster.Advice.Recover}",
+        // etcd's leader may name a sound follower when it is the odd one itself.
+        { } named when !cluster.Advice.IsForEtcd => $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
+        null when id != 0 => "That member is gone, so run `kvctl alarm disarm`.",
+        _ => "The alarm does not prove which member is wrong. Run `kvctl doctor --hash`, and follow the finding MembersDiffer if there is one. Then run `kvctl alarm disarm`.",
     };
 
     private static string FreeKeyMemory(ExaminedCluster cluster) => $"Delete keys and run `kvctl compaction REVISION`, or {cluster.Advice.MoreMemory}";

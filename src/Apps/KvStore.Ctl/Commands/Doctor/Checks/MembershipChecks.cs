@@ -107,11 +107,11 @@ internal static class MembershipChecks
         var (voters, up, majority) = Presences.OfVoters(cluster);
         if (up < voters && up <= majority)
         {
-            // A member that refuses connections is down. Silent ones may have been cut off together, from this machine and from those that answer.
-            var silent = cluster.Members.Count(static member => member is { HasAnswered: false, Member.IsLearner: false, Reading.IsSilent: true });
+            // A member that refuses connections is down. The others may have been cut off together, from this machine and from those that answer.
+            var silent = cluster.Members.Count(static member => member is { HasAnswered: false, Member.IsLearner: false, Reading: { IsRefused: false, Id: null } });
             var outlook = up == majority ? "One more failure stops them."
                 : silent < majority ? "Writes have stopped."
-                : "Writes fail at the members that answer. The silent ones may serve where they can be reached.";
+                : "Writes fail at the members that answer. The others may serve where they can be reached.";
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
                 $"{up} of {voters} voting members are {(silent < majority ? "" : "known to be ")}up, and writes need {majority}. {outlook}",
                 "Bring the missing members back first, and stop no other member."

@@ -12,12 +12,16 @@ internal sealed partial class Prescriptions
     /// <summary>Runs the script of the Helm chart and the manifests.</summary>
     private readonly string _script;
 
+    /// <summary>Another namespace may have a cluster with the same name.</summary>
+    private readonly string? _namespace;
+
     public Prescriptions(ExaminedCluster cluster)
     {
         var pod = cluster.Members.SelectMany(static member => member.Member.PeerURLs).Select(static url => PodName().Match(EndpointName.OfMember(url).Host))
             .FirstOrDefault(static name => name.Success);
         var files = cluster.Readings.SelectMany(static reading => reading.Metrics?.All(SecurityChecks.Expirations) ?? []).Select(static file => file.Label("file"));
-        _script = $"STATEFULSET={pod?.Groups[1].Value} bash kvstore/members.sh";
+        _namespace = pod?.Groups[2].Value;
+        _script = $"KVSTORE_NAMESPACE={_namespace} STATEFULSET={pod?.Groups[1].Value} bash kvstore/members.sh";
         _installation = !cluster.Readings.Any(static reading => reading is { Metrics: not null, IsEtcd: false }) ? Installation.Etcd
             : pod is not null ? Installation.Chart
             : files.Any(static file => file?.StartsWith("/etc/kvstore/certs/", StringComparison.Ordinal) == true) ? Installation.Package
@@ -32,6 +36,8 @@ internal sealed partial class Prescriptions
         Package,
         Chart,
     }
+
+    public bool IsForEtcd => _installation == Installation.Etcd;
 
     public string Recover => _installation switch
     {
@@ -84,7 +90,7 @@ internal sealed partial class Prescriptions
     /// <summary>For a member that runs with wrong data.</summary>
     public string Rejoin(Member member) => _installation switch
     {
-        Installation.Chart => $"run `kubectl delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
+        Installation.Chart => $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
         Installation.Package => $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
             + $"Without the cluster's folder, {AddAgain(member)}",
         _ => AddAgain(member),
@@ -111,7 +117,7 @@ internal sealed partial class Prescriptions
         };
     }
 
-    [GeneratedRegex(@"^([a-z][-a-z0-9]*)-[0-8]\.\1-peers\.")]
+    [GeneratedRegex(@"^([a-z][-a-z0-9]*)-[0-8]\.\1-peers\.([a-z0-9][-a-z0-9]*)\.")]
     private static partial Regex PodName();
 
     [GeneratedRegex(@"\A[A-Za-z0-9][-A-Za-z0-9_.,:/]*\z")]
