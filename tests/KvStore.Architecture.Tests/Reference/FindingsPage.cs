@@ -14,7 +14,7 @@ internal static class FindingsPage
     private static readonly Dictionary<Ailment, (string Severity, string When)> _rows = new()
     {
         [Ailment.ClusterSplit] = (Critical, "Servers with the same cluster ID serve under different leaders, or have different lists of members. Or two claim to be the same member."),
-        [Ailment.MembersDiffer] = (Critical, "Members have different revisions after the same entry of the log, different users, or different hashes of their keys. "
+        [Ailment.MembersDiffer] = (Critical, "Members have different revisions after the same entry of the log, different users or compactions, or different hashes of their keys. "
             + $"Without `--hash`, stores are hashed only up to {(long)Of("CrossExamination.HashBytesMax") / 1_000_000} MB."),
         [Ailment.NoLeader] = (Critical, "A member has no leader."),
         [Ailment.QuorumAtRisk] = (Critical, "A voting member is down, and one more failure stops writes, or they have stopped."),
@@ -22,7 +22,7 @@ internal static class FindingsPage
         [Ailment.MemberStalled] = (Critical, "A part of a member has work and makes no progress, usually because its disk hangs."),
         [Ailment.MemberCannotCatchUp] = (Critical, "A member is behind, and the leader knows a reason why it does not get nearer."),
         [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here and it is not known to be down. "
-            + "This is critical if no endpoint returns the list of members."),
+            + "This is critical if no endpoint returns the list of members, except at a learner or a gRPC proxy."),
         [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
         [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails."),
         [Ailment.MemberDown] = (Warning, "A member does not answer, and the others do not hear from it."),
@@ -54,6 +54,8 @@ internal static class FindingsPage
             + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
         [Ailment.MixedReleases] = (Warning, "The members run different releases."),
+        [Ailment.TokensRefused] = (Warning, "A member refuses the token of another one. Doctor tries this if you give it a password."),
+        [Ailment.WatchersSlow] = ("notice", "Watchers are behind at the start and at the end of `--interval`."),
         [Ailment.NoTls] = (Warning, "Clients or peers connect without TLS." + AtLoopback),
         [Ailment.NoAuthentication] = (Warning, "Clients need neither a password nor a certificate." + AtLoopback),
     };

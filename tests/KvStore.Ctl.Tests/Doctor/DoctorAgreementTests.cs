@@ -130,7 +130,41 @@ public sealed class DoctorAgreementTests : IDisposable
         var seen = await Task.WhenAll(members.Select(static member => UntilAsync(["Unreachable"], member.Endpoint, Usual, "--command-timeout=3s")));
 
         seen.Should().OnlyContain(static found => found.ExitCode == 1);
-        await UntilAsync([], string.Join(',', members.Select(static member => member.Endpoint)), Usual);
+        var direct = await UntilAsync(["Unreachable"], string.Join(',', members.Select(static member => member.Endpoint)), Usual);
+        (direct.ExitCode, direct.TextOf("Unreachable").Split(" http")[0]).Should().Be((0, "m1, m2, m3: all advertise only"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task SoundMember_BehindAGrpcProxy_IsNotCritical(bool isEtcd)
+    {
+        var (program, address) = (isEtcd ? Checkout.Etcd : Checkout.Server, $"127.0.0.1:{FreePorts.Take(1)[0]}");
+        var member = (await StartAsync(ServerProcess.OneMember(program, _folder.Combine("data"))))[0];
+        using var proxy = ChildProcess.Start(program, ["grpc-proxy", "start", "--listen-addr", address, "--endpoints", member.Endpoint], folder: _folder.Path);
+        (await new CtlRun().RunAtAsync(address, "put", "key", "value")).Should().Be(0);
+
+        var found = await UntilAsync(["Unreachable"], address, Usual);
+        (found.ExitCode, found.TextOf("Unreachable")).Should().Match<(int Code, string Text)>(static seen => seen.Code == 1 && seen.Text.Contains("this is a gRPC proxy"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Members_WithDifferentKeysForTokens_AreFound_UntilTheyHaveTheSame(bool isEtcd)
+    {
+        await File.WriteAllTextAsync(_folder.Combine("usual"), new string('u', 40));
+        await File.WriteAllTextAsync(_folder.Combine("odd"), new string('o', 40));
+        ServerProcess With(ServerProcess member, string key) => member.With("--bcrypt-cost=4", $"--auth-token=jwt,priv-key={_folder.Combine(key)},sign-method=HS256");
+        var members = await StartAsync([.. Cluster(isEtcd).Select(member => With(member, member.Name == "m3" ? "odd" : "usual"))]);
+        foreach (var words in new[] { "user add root:secret", "user grant-role root root", "auth enable" })
+            (await new CtlRun().RunAtAsync(members[0].Endpoint, words.Split(' '))).Should().Be(0);
+
+        (await UntilAsync(["TokensRefused"], members[0].Endpoint, Usual, "--user=root:secret")).TextOf("TokensRefused").Should().StartWith("m3: a token of m1 is refused here");
+
+        await members[2].TerminateAsync();
+        await StartAsync(With(members[2], "usual"));
+        await UntilAsync([], members[0].Endpoint, Usual, "--user=root:secret");
     }
 
     /// <summary>Two members with closed peer ports reach only the third.</summary>

@@ -212,12 +212,10 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
             .Findings.Should().ContainSingle().Which.Text.Should().StartWith(expected);
     }
 
-    [Theory]
-    [InlineData(true, "Critical QuorumAtRisk, Warning MemberDown")]
-    [InlineData(false, "Warning Unreachable")]
-    public void Member_WithoutMetricsOrAnswer_IsDownOnlyIfOthersAnswerAtTheirOwnUrls(bool isAdvertised, string expected) => Names(JudgeListed(
-        [Listed(1, isUp: false), .. new ulong[] { 2, 3 }.Select(id => Listed(id, isUp: true) with { Reading = Sound(id) with { Metrics = null }, IsAdvertised = isAdvertised })]))
-        .Should().Be(expected);
+    [Fact]
+    public void Member_WithoutAnAnswer_IsNotDown_IfNoOtherHasMetrics() => Names(JudgeListed(
+        [Listed(1, isUp: false), .. new ulong[] { 2, 3 }.Select(id => Listed(id, isUp: true) with { Reading = Sound(id) with { Metrics = null } })]))
+        .Should().Be("Warning Unreachable");
 
     [Theory]
     [InlineData(SocketError.ConnectionRefused, "Writes have stopped.")]
@@ -274,7 +272,7 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     private static Diagnosis JudgeListed(params ExaminedMember[] members) => Doctor.Judge(new ExaminedCluster(Now, members, []), ignored: []);
 
     private ExaminedMember Listed(ulong id, bool isUp) =>
-        new(new Member { ID = id, Name = $"m{id}", ClientURLs = { "https://127.0.0.1:1" } }, isUp ? Sound(id) : null);
+        new(new Member { ID = id, Name = $"m{id}", ClientURLs = { $"https://127.0.0.1:{id}" } }, isUp ? Sound(id) : null);
 
     private string Found(MemberReading first) => Names(Judge(first));
 

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Protocol.Etcd;
 using KvStore.Testing;
 using static KvStore.Ctl.Tests.Consultation;
@@ -76,6 +77,35 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         for (var batch = 0; batch < 20; batch++)
             await client.Kv.DeleteAsync(KeyRange.Between($"{batch * 1000:d50}", $"{(batch + 1) * 1000:d50}"));
         await low.FollowAsync("KeyMemoryLow", member.Endpoint, "compaction", ("REVISION", (await client.Kv.PutAsync("last", "")).Revision.Value));
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
+    /// <summary>etcd 3.5 gives its status only to root.</summary>
+    [Fact]
+    public async Task Alarm_OfAMemberThatIsGone_IsFoundWithoutTheRoleRoot()
+    {
+        using var member = await StartAsync(NewMember(Checkout.Etcd, "--bcrypt-cost=4"));
+        foreach (var words in new[] { "user add root:secret", "user grant-role root root", "user add shop:secret" })
+            (await new CtlRun().RunAtAsync(member.Endpoint, words.Split(' '))).Should().Be(0);
+        using var channel = new GrpcChannel(member.Endpoint);
+        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 7 };
+        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
+        (await new CtlRun().RunAtAsync(member.Endpoint, "auth", "enable")).Should().Be(0);
+
+        (await UntilAsync(["AlarmRaised"], member.Endpoint, Usual, "--user=shop:secret")).AdviceOf("AlarmRaised").Should().StartWith("That member is gone");
+    }
+
+    [Fact]
+    public async Task Voter_ThatNeverStarts_AndTakesTheMajority_NeedsAForcedStart()
+    {
+        using var member = await StartAsync(NewMember(Checkout.Etcd));
+        (await new CtlRun().RunAtAsync(member.Endpoint, "member", "add", "typo", $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}")).Should().Be(0);
+
+        var found = await UntilAsync(["NoLeader", "QuorumAtRisk", "MemberNotStarted"], member.Endpoint, Usual, "--command-timeout=2s");
+        found.AdviceOf("MemberNotStarted").Should().Contain("--force-new-cluster").And.NotContain("member remove");
+
+        await member.KillAsync();
+        using var forced = await StartAsync(member.With("--force-new-cluster"));
         await UntilAsync([], member.Endpoint, Usual);
     }
 

@@ -71,6 +71,24 @@ public sealed class DoctorResourceTests : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
+    [Fact]
+    public async Task Watcher_ThatDoesNotRead_IsSlow_UntilItsClientEnds()
+    {
+        var (member, client) = await StartAsync(NewMember());
+        var watch = new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("key") } }.ToByteArray();
+        var wire = await Http2Wire.ConnectAsync(member.ClientPort);
+        _owned.Add(wire);
+        await wire.SendAsync(Http2Wire.Hello);
+        await wire.SendAsync([.. Http2Wire.Call(1, "/etcdserverpb.Watch/Watch", watch, isLast: false)]);
+        await wire.UntilAsync(Http2Frame.Data);
+        for (var n = 0; n < 40; n++)
+            await PutAsync(client, bytes: 500_000);
+
+        (await UntilAsync(["WatchersSlow"], member.Endpoint, Usual)).ExitCode.Should().Be(0);
+        wire.Dispose();
+        await UntilAsync([], member.Endpoint, Usual);
+    }
+
     /// <summary>The store takes writes in memory. It makes them wait only when its buffers are full, and their file hangs.</summary>
     [Fact]
     public async Task StoreThatHangsNowAndThen_IsSlow()

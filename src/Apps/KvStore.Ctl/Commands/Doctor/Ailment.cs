@@ -37,6 +37,8 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment NoCompaction = new(nameof(NoCompaction));
     public static readonly Ailment EvenVoters = new(nameof(EvenVoters));
     public static readonly Ailment MixedReleases = new(nameof(MixedReleases));
+    public static readonly Ailment TokensRefused = new(nameof(TokensRefused));
+    public static readonly Ailment WatchersSlow = new(nameof(WatchersSlow));
     public static readonly Ailment NoTls = new(nameof(NoTls));
     public static readonly Ailment NoAuthentication = new(nameof(NoAuthentication));
 
@@ -46,7 +48,8 @@ internal sealed record Ailment(string Name)
         ClusterSplit, MembersDiffer, NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick,
         MemberDown, MemberNotStarted, MemberCatchingUp, MemberBehind, PeerUrlUnreachable, PeersDisconnected,
         DiskLow, SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
-        FileDescriptorsLow, LeaderChangesOften, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases, NoTls, NoAuthentication,
+        FileDescriptorsLow, LeaderChangesOften, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases,
+        TokensRefused, WatchersSlow, NoTls, NoAuthentication,
     ];
 
     /// <summary>Where the manual says more, relative to docs/.</summary>

@@ -2,7 +2,7 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Gathers the facts that only several servers together can give: whether their revisions and their keys agree.</summary>
+/// <summary>Gathers the facts that only several servers together can give: whether their revisions, keys and tokens agree.</summary>
 internal static class CrossExamination
 {
     /// <summary>etcd commits nothing to its file while it hashes. At this size, that takes a fraction of a second.</summary>
@@ -24,6 +24,16 @@ internal static class CrossExamination
                 else
                     readers.Remove(visit);
             }
+        }
+    }
+
+    /// <summary>Clients log in at one member, and send their token to all.</summary>
+    public static async Task PassTokenAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
+    {
+        if (visits.Where(static visit => visit.Reading is { HasRead: true, HasUsers: true }).ToList() is [var first, _, ..] serving
+            && await first.LogInAsync(stopping).ConfigureAwait(false) is { } token)
+        {
+            await Task.WhenAll(serving.Skip(1).Select(visit => visit.TryTokenAsync(token, first.Reading.Id!.Value, stopping))).ConfigureAwait(false);
         }
     }
 

@@ -46,6 +46,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         }
 
         await CrossExamination.ReadInTurnAsync(Compared(), stopping).ConfigureAwait(false);
+        await CrossExamination.PassTokenAsync(Compared(), stopping).ConfigureAwait(false);
         await CrossExamination.HashAsync(Compared(), hashing, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
         return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
@@ -57,7 +58,6 @@ internal sealed class Examination(Invocation call) : IDisposable
             [.. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
             {
                 IsForeign = IsForeign(pair.Visit?.Reading, clusterId), IsGiven = given.Contains(pair.Visit!),
-                IsAdvertised = pair.Visit is not null && IsAdvertised(pair.Visit, pair.Member),
             })],
             [.. strays.Select(static visit => visit.Reading)])
         {

@@ -49,8 +49,5 @@ internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
     /// <summary>The reading is that of one of --endpoints.</summary>
     public bool IsGiven { get; init; }
 
-    /// <summary>The reading is that of one of its own client URLs, and not of a tunnel.</summary>
-    public bool IsAdvertised { get; init; }
-
     public bool HasAnswered => Reading?.Id == Member.ID && !IsForeign;
 }

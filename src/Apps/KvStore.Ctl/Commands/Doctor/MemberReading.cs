@@ -29,6 +29,15 @@ internal sealed record MemberReading(EndpointName Name)
 
     public Exception? MembersFailure { get; init; }
 
+    /// <summary>A gRPC proxy lists itself in place of the members, and passes the other calls on.</summary>
+    public bool IsProxy { get; init; }
+
+    /// <summary>Asked for only if this user may not read the status, which has them too.</summary>
+    public IReadOnlyList<AlarmMember> Alarms { get; init; } = [];
+
+    /// <summary>The member whose token this server has refused.</summary>
+    public ulong? RefusesTokenOf { get; init; }
+
     /// <summary>Whether authentication is on.</summary>
     public bool? HasUsers { get; init; }
 

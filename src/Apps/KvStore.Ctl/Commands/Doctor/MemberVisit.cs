@@ -3,6 +3,7 @@ using Google.Protobuf;
 using KvStore.Client;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -45,13 +46,17 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var (answer, list) = (await status.ConfigureAwait(false), await members.ConfigureAwait(false));
         var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
         var users = await auth.ConfigureAwait(false);
+        var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
+        var alarms = IsAboutUsers(answer.Failure) ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token)).ConfigureAwait(false)).Value : null;
         Reading = new MemberReading(Reading.Name)
         {
             Status = answer.Value,
             StatusFailure = isStopped ? new IOException(Refusal(metricsFailure), metricsFailure) : answer.Failure,
             Metrics = isOfAnother ? null : page,
             MetricsFailure = isOfAnother ? new IOException("this address leads to several members") : metricsFailure,
-            Members = list.Value?.Members,
+            Members = isProxy ? null : list.Value?.Members,
+            IsProxy = isProxy,
+            Alarms = [.. alarms?.Alarms ?? []],
             MembersFailure = list.Failure,
             ReadFailure = (await read.ConfigureAwait(false)).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
             // Before 3.7, etcd tells only root whether authentication is on.
@@ -98,6 +103,26 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision).Select(static earlier => earlier.Key);
         Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
         return answer?.Header?.Revision;
+    }
+
+    /// <summary>Null without a password, or if the log-in fails.</summary>
+    public async Task<string?> LogInAsync(CancellationToken stopping)
+    {
+        if (options is not { User: { } user, Password: { } password })
+            return null;
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        using var channel = new GrpcChannel(endpoint, new GrpcChannelOptions { Tls = options.Tls });
+        var request = new AuthenticateRequest { Name = user, Password = password };
+        var answer = channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, cancellationToken: limit.Token);
+        return (await TryAsync(answer).ConfigureAwait(false)).Value?.Token;
+    }
+
+    public async Task TryTokenAsync(string token, ulong issuer, CancellationToken stopping)
+    {
+        using var limit = Limited(TimeSpan.Zero, stopping);
+        using var client = new KvClient(options with { Endpoints = [endpoint], FailsFast = true, User = null, Password = null, Token = token });
+        var (_, failure) = await TryAsync(client.Kv.RangeAsync(AnyRead, limit.Token)).ConfigureAwait(false);
+        Reading = Reading with { RefusesTokenOf = (failure as GrpcException)?.Status.Message == EtcdErrors.InvalidAuthToken.Text ? issuer : null };
     }
 
     public async Task HashAsync(HashKVRequest request, bool isPatient, CancellationToken stopping)

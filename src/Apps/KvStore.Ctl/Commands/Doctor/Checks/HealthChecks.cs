@@ -11,6 +11,12 @@ internal static partial class HealthChecks
 {
     public const string KeysRatio = "kvstore_memory_keys_ratio";
 
+    private const string SlowWatchers = "etcd_debugging_mvcc_slow_watcher_total";
+    private const string Gone = "That member is gone, so run `kvctl alarm disarm`.";
+
+    /// <summary>etcd keeps these for its own files, and accepts no connection that would need them.</summary>
+    private const int EtcdDescriptorsReserved = 150;
+
     private const double MemoryRatioMax = 0.85;
     private const double DescriptorsRatioMax = 0.8;
     private const int ArchiveLagSecondsMax = 30;
@@ -39,7 +45,9 @@ internal static partial class HealthChecks
             "CORRUPT" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
                 HowToEndCorruption(cluster, alarm.Member)),
             "NOSPACE" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm NOSPACE is raised, so the cluster refuses writes.",
-                $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."),
+                cluster.Members.Count > 0 && alarm.Member != 0 && cluster.Members.All(member => member.Member.ID != alarm.Member)
+                    ? Gone
+                    : $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."),
             _ => new Symptom(Ailment.AlarmRaised, Severity.Warning, name, "an alarm of an unknown kind is raised. It refuses nothing.", "Run `kvctl alarm disarm`."),
         };
 
@@ -47,7 +55,7 @@ internal static partial class HealthChecks
     {
         // etcd's leader may name a sound follower when it is the odd one itself.
         { } named when !cluster.Advice.IsForEtcd => $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
-        null when id != 0 => "That member is gone, so run `kvctl alarm disarm`.",
+        null when id != 0 => Gone,
         _ => "The alarm does not prove which member is wrong. Run `kvctl doctor --hash`, and follow the finding MembersDiffer if there is one. Then run `kvctl alarm disarm`.",
     };
 
@@ -61,13 +69,11 @@ internal static partial class HealthChecks
     private static double KeyMemory(MemberReading reading) =>
         reading.Metrics?.Value(KeysRatio) ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
 
-    /// <summary>From the status, because the call that lists alarms needs a quorum.</summary>
+    /// <summary>From the status if possible, because the call that lists alarms needs a quorum.</summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
-        from reading in cluster.Readings
-        from error in reading.Status?.Errors ?? []
-        let alarm = AlarmPattern().Match(error)
-        where alarm.Success
-        select (alarm.Groups[2].Value, ulong.TryParse(alarm.Groups[1].Value, CultureInfo.InvariantCulture, out var id) ? id : 0);
+        cluster.Readings.SelectMany(static reading => reading.Status?.Errors ?? []).Select(static error => AlarmPattern().Match(error)).Where(static alarm => alarm.Success)
+            .Select(static alarm => (alarm.Groups[2].Value, ulong.TryParse(alarm.Groups[1].Value, CultureInfo.InvariantCulture, out var id) ? id : 0))
+            .Concat(cluster.Readings.SelectMany(static reading => reading.Alarms).Select(static alarm => (alarm.Alarm.ToString().ToUpperInvariant(), alarm.MemberID)));
 
     /// <summary>Only the first cause counts, because it explains the later ones.</summary>
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
@@ -78,7 +84,9 @@ internal static partial class HealthChecks
         if (status is null ? reading.Metrics?.Value("etcd_server_has_leader") == 0 : status.Leader == 0)
         {
             return new(Ailment.NoLeader, Severity.Critical, name, "no leader, so writes and linearizable reads fail here.",
-                "Bring a majority of the members up, and check the network between their peer URLs. "
+                (cluster.Readings.Any(static other => other.HasRead)
+                    ? "The others have a leader, so check the network between its peer URL and theirs, and stop none of them. "
+                    : "Bring a majority of the members up, and check the network between their peer URLs. ")
                 + "If its log says `history mismatch` or `cluster ID mismatch`, the others refuse its data.");
         }
 
@@ -110,7 +118,7 @@ internal static partial class HealthChecks
     {
         var name = cluster.NameOf(reading);
         double? Value(string metric) => reading.Metrics?.Value(metric);
-        double Ratio(string used, string max) => Value(max) > 0 ? Value(used) / Value(max) ?? 0 : 0;
+        double Ratio(string used, string max, int reserved = 0) => Value(max) > reserved ? Value(used) / (Value(max) - reserved) ?? 0 : 0;
 
         var keys = KeyMemory(reading);
         if (keys > MemoryRatioMax)
@@ -125,11 +133,19 @@ internal static partial class HealthChecks
                 $"Find the clients with `kvctl top`, or {cluster.Advice.MoreMemory}");
         }
 
-        var descriptors = Math.Max(Ratio("kvstore_client_connections", "kvstore_client_connections_max"), Ratio("process_open_fds", "process_max_fds"));
+        var descriptors = Math.Max(
+            Ratio("kvstore_client_connections", "kvstore_client_connections_max"), Ratio("process_open_fds", "process_max_fds", reading.IsEtcd ? EtcdDescriptorsReserved : 0));
         if (descriptors > DescriptorsRatioMax)
         {
             yield return new(Ailment.FileDescriptorsLow, Severity.Warning, name, $"{Percent(descriptors)} of the file descriptors or client connections are in use.",
                 "Look for clients that leak connections, or raise the limit of open files (LimitNOFILE in systemd).");
+        }
+
+        // A watcher that has just resumed is behind for a moment.
+        if (Math.Min(Value(SlowWatchers) ?? 0, reading.Earlier?.Metrics?.Value(SlowWatchers) ?? 0) is > 0 and var watchers)
+        {
+            yield return new(Ailment.WatchersSlow, Severity.Notice, name, $"watchers are behind ({Count(watchers)}). Those that stay behind end at the next compaction.",
+                "Look for clients that are frozen, or that read their events too slowly.");
         }
 
         if (Value("kvstore_audit_behind") > 0)

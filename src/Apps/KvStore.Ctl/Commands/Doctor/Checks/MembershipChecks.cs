@@ -13,12 +13,20 @@ internal static class MembershipChecks
     [
         .. cluster.Strays.Select(stray => OfStray(cluster, stray)),
         .. cluster.Members.Select(member => OfCatchingUp(cluster, member) ?? (member.HasAnswered ? null : OfAbsent(cluster, member))).OfType<Symptom>(),
+        .. OfSharedUrls(cluster),
         .. OfVoters(cluster),
         .. OfReleases(cluster),
     ];
 
     private static Symptom OfStray(ExaminedCluster cluster, MemberReading stray)
     {
+        if (stray.IsProxy)
+        {
+            return new(Ailment.Unreachable, stray.HasRead ? Severity.Warning : Severity.Critical, stray.Name.Text,
+                "this is a gRPC proxy, which does not list the members. " + (stray.HasRead ? "A linearizable read through it works." : "A linearizable read through it fails."),
+                "Give the address of a member in --endpoints.");
+        }
+
         if (cluster.Members.Count == 0 && stray.Status is { IsLearner: true })
         {
             return new(Ailment.Unreachable, Severity.Warning, stray.Name.Text, "a learner does not list the members, so the others were not examined.",
@@ -59,7 +67,9 @@ internal static class MembershipChecks
         if (member.Name.Length == 0)
         {
             return new(Ailment.MemberNotStarted, Severity.Warning, name, $"added with the peer URLs {string.Join(',', member.PeerURLs)}, but never started.",
-                $"{cluster.Advice.StartNew}, or take it out with `kvctl member remove {member.ID:x}`.");
+                HasMajority(cluster)
+                    ? $"{cluster.Advice.StartNew}, or take it out with `kvctl member remove {member.ID:x}`."
+                    : $"{cluster.Advice.StartNew}. Without a majority, it cannot be taken out. So if it can never run at these URLs, {cluster.Advice.Recover}");
         }
 
         // A founding member has its name from the beginning, but publishes its client URLs only when it runs.
@@ -78,12 +88,14 @@ internal static class MembershipChecks
         var text = absent.Reading switch
         {
             null => $"no usable address among its client URLs ({string.Join(',', member.ClientURLs)})",
-            { Id: not null } other => $"another server answers at {other.Name.Text}",
+            { Id: { } id } other => $"{(cluster.Members.Any(listed => listed.Member.ID == id) && !absent.IsForeign ? cluster.NameOf(id) : "another server")} answers at {other.Name.Text}",
             var failed => $"no answer at {failed.Name.Text} ({failed.Error})",
         };
         return Presences.Of(cluster, absent) switch
         {
             Presence.Down => new(Ailment.MemberDown, Severity.Warning, name, text + ".", HowToBringBack(cluster, absent)),
+            _ when ConnectionFailure.Of(absent.Reading?.StatusFailure) is { Cause: ConnectionCause.ServerCertificate } && text.Contains("has expired", StringComparison.Ordinal) =>
+                new(Ailment.CertificateExpires, Severity.Critical, name, text + ".", cluster.Advice.RenewCertificates),
             Presence.Up => new(Ailment.Unreachable, Severity.Warning, name, text + ", but it is connected to other members.",
                 "A member that has just started opens its client ports when it is up to date. "
                 + "Otherwise check its --advertise-client-urls and its certificate, or add an address that works from here to --endpoints."),
@@ -96,9 +108,20 @@ internal static class MembershipChecks
     {
         if (ConnectionFailure.Of(down.Reading?.StatusFailure)?.Cause is ConnectionCause.ServerCertificate or ConnectionCause.ClientCertificate)
             return $"It runs, but its certificate or its CA is wrong. {cluster.Advice.MendCertificate}";
-        var (_, up, majority) = Presences.OfVoters(cluster);
-        return "Read the last lines of its log, and start it." + (up >= majority ? $" If its data is lost, {cluster.Advice.Replace(down.Member)}" : "");
+        return "Read the last lines of its log, and start it." + (HasMajority(cluster) ? $" If its data is lost, {cluster.Advice.Replace(down.Member)}" : "");
     }
+
+    private static bool HasMajority(ExaminedCluster cluster) => Presences.OfVoters(cluster) is var voters && voters.Up >= voters.Majority;
+
+    /// <summary>A shared address may be a balancer's, but not if it is one of loopback. Members that do not answer there are findings of their own.</summary>
+    private static IEnumerable<Symptom> OfSharedUrls(ExaminedCluster cluster) =>
+        from member in cluster.Members
+        where member is { HasAnswered: true, Member.ClientURLs: [var only] } && SecurityChecks.IsLocal(EndpointName.OfMember(only))
+        group member by member.Member.ClientURLs[0] into same
+        where same.Count() > 1
+        from member in same
+        select new Symptom(Ailment.Unreachable, Severity.Notice, cluster.NameOf(member.Member.ID),
+            $"all advertise only {same.Key}, so a client that learns its endpoints from the cluster loses them.", "Give each member its own --advertise-client-urls.");
 
     private static bool IsDown(ExaminedCluster cluster, ExaminedMember member) => Presences.Of(cluster, member) == Presence.Down;
 
@@ -118,7 +141,8 @@ internal static class MembershipChecks
                 + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}" : ""));
         }
 
-        if (voters > 0 && voters % 2 == 0)
+        // Without a majority, the members cannot be changed.
+        if (up >= majority && voters % 2 == 0)
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",

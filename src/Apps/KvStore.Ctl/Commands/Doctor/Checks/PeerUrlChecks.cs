@@ -25,12 +25,13 @@ internal static class PeerUrlChecks
     /// <summary>Two followers serve without a link between them, until one of them is to lead. A member without a leader is a finding of its own.</summary>
     private static IEnumerable<Symptom> OfPairs(ExaminedCluster cluster)
     {
-        var led = cluster.Readings.Where(static reading => reading is { Status.Leader: not 0, Earlier.Metrics: not null }).ToList();
+        var led = cluster.Readings.Where(static reading => reading is { Status.Leader: not 0, Earlier.Metrics: not null })
+            .OrderByDescending(static reading => reading.Status!.IsLearner).ToList();
         return from one in led
                from other in led.SkipWhile(reading => !ReferenceEquals(reading, one)).Skip(1)
                where one.Status!.Leader == other.Status!.Leader && !IsActive(one, other.Id) && !IsActive(other, one.Id)
                select new Symptom(Ailment.PeersDisconnected, Severity.Warning, cluster.NameOf(one), $"has no connection to {cluster.NameOf(other)}, although both run.",
-                   "Check the firewalls and routes between their peer URLs. Without the leader, these two cannot elect one of them.");
+                   "Check the firewalls and routes between their peer URLs." + (one.Status!.IsLearner ? "" : " Without the leader, these two cannot elect one of them."));
     }
 
     private static bool IsActive(MemberReading reading, ulong? peer) => Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);

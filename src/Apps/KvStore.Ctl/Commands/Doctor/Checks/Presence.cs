@@ -17,9 +17,9 @@ internal static class Presences
         var id = member.Member.ID;
         if (member.HasAnswered || cluster.Readings.Any(reading => HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id)))
             return Presence.Up;
-        // Without metrics, only the answers of other members at their own URLs show that their network can be reached from here.
+        // Only metrics tell whom a member hears.
         if (cluster.Readings.All(static reading => reading.Metrics is null))
-            return cluster.Readings.Count() > 1 && cluster.Members.Any(static other => other is { HasAnswered: true, IsAdvertised: true }) ? Presence.Down : Presence.Unknown;
+            return Presence.Unknown;
         if (!cluster.IsNamedBy("etcd_network_active_peers", "Remote", id))
             return Presence.Down;
         if (member.Reading is not { IsSilent: true })

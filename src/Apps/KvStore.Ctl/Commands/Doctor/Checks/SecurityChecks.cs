@@ -12,7 +12,7 @@ internal static class SecurityChecks
     /// <summary>As in the alert CertificateExpires.</summary>
     private static readonly TimeSpan WarnBefore = TimeSpan.FromDays(30);
 
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster)];
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster), .. OfTokens(cluster)];
 
     private static IEnumerable<Symptom> OfCertificates(ExaminedCluster cluster)
     {
@@ -66,11 +66,18 @@ internal static class SecurityChecks
         }
     }
 
+    private static IEnumerable<Symptom> OfTokens(ExaminedCluster cluster) =>
+        from reading in cluster.Compared
+        where reading.RefusesTokenOf is not null
+        select new Symptom(Ailment.TokensRefused, Severity.Warning, cluster.NameOf(reading),
+            $"a token of {cluster.NameOf(reading.RefusesTokenOf!.Value)} is refused here, so clients with a password fail or log in again and again.",
+            "Give all members the same --auth-token, and the same key files for it.");
+
     /// <summary>The address that has answered counts, too: a member that listens on all addresses may still advertise the default, localhost.</summary>
     private static IEnumerable<EndpointName> ClientUrls(ExaminedMember member) =>
         member.Member.ClientURLs.Select(EndpointName.OfMember).Concat(member.HasAnswered ? [member.Reading!.Name] : []);
 
     private static bool IsClear(EndpointName url) => url is { IsTls: false, SocketPath: null, Problem: null };
 
-    private static bool IsLocal(EndpointName url) => url.Host == "localhost" || (IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
+    public static bool IsLocal(EndpointName url) => url.Host == "localhost" || (IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
 }
