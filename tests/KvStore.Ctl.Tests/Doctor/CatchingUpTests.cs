@@ -45,7 +45,7 @@ public sealed class CatchingUpTests : IDisposable
         joiner.Start();
         await UntilLoggedAsync("\"time-left\"", leader, joiner);
         var slow = await UntilAsync(["MemberCatchingUp"], endpoint, Ignored);
-        slow.TextOf("MemberCatchingUp").Should().MatchRegex($"^{id}: is catching up: {Figures}; \\d+ (s|min) left\\.$");
+        slow.TextOf("MemberCatchingUp").Should().MatchRegex($"^{id} \\(learner\\): is catching up: {Figures}; \\d+ (s|min) left\\.$");
         foreach (var format in new[] { "simple", "table", "fields", "json" })
         {
             var status = new CtlRun();
@@ -65,7 +65,7 @@ public sealed class CatchingUpTests : IDisposable
         back.Set(LinkFault.Resets);
         link.Set(LinkFault.Resets);
         var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);
-        broken.TextOf("MemberCannotCatchUp").Should().MatchRegex($"^{id}: cannot catch up \\({Figures}\\): the member does not answer");
+        broken.TextOf("MemberCannotCatchUp").Should().MatchRegex($"^{id} \\(learner\\): cannot catch up \\({Figures}\\): the member does not answer");
         (await client.Maintenance.MetricsAsync()).Should().Contain($"kvstore_catch_up_blocked{{member=\"{id}\",reason=\"no-answer\"}} 1\n");
         await UntilLoggedAsync("member cannot catch up", leader);
 

@@ -141,7 +141,8 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         var (program, address) = (isEtcd ? Checkout.Etcd : Checkout.Server, $"127.0.0.1:{FreePorts.Take(1)[0]}");
         var member = (await StartAsync(ServerProcess.OneMember(program, _folder.Combine("data"))))[0];
-        using var proxy = ChildProcess.Start(program, ["grpc-proxy", "start", "--listen-addr", address, "--endpoints", member.Endpoint], folder: _folder.Path);
+        using var proxy = ChildProcess.Start(
+            program, ["grpc-proxy", "start", "--listen-addr", address, "--advertise-client-url", address, "--endpoints", member.Endpoint], folder: _folder.Path);
         (await new CtlRun().RunAtAsync(address, "put", "key", "value")).Should().Be(0);
 
         var found = await UntilAsync(["Unreachable"], address, Usual);
@@ -232,7 +233,10 @@ public sealed class DoctorAgreementTests : IDisposable
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
 
-        return await StartAsync(members);
+        // etcd loses a change of the members that it passes to a leader which has just been removed.
+        await StartAsync(members[..2]);
+        await StartAsync(members[2]);
+        return members;
     }
 
     private async Task<string> SnapshotAsync(string value, int furtherPuts, bool isCompacted = false)

@@ -5,7 +5,7 @@ namespace KvStore.Ctl;
 
 /// <summary>
 /// Whether the servers are one cluster with one state. Each address counts by itself, because a copy of a member has that member's ID.
-/// Only the first difference is reported, because it explains the later ones.
+/// Only one difference is reported, because it explains the others.
 /// </summary>
 internal static class AgreementChecks
 {
@@ -22,7 +22,9 @@ internal static class AgreementChecks
                 + "Those that were members must join again with an empty data directory.")];
         }
 
-        var difference = OfRevisions(cluster) ?? OfHashes(cluster) ?? OfReads(cluster, serving) ?? OfCompactions(cluster) ?? OfUsers(cluster, serving);
+        // One that names a member says more.
+        var difference = new[] { OfRevisions(cluster), OfReads(cluster, serving), OfHashes(cluster), OfCompactions(cluster), OfUsers(cluster, serving) }
+            .OfType<Symptom>().MinBy(static symptom => symptom.Member is null);
         return difference is null ? OfLearners(cluster, serving) : [difference];
     }
 

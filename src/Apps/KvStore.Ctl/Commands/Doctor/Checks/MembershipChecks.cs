@@ -142,7 +142,7 @@ internal static class MembershipChecks
         }
 
         // Without a majority, the members cannot be changed.
-        if (up >= majority && voters % 2 == 0)
+        if (voters > 0 && up >= majority && voters % 2 == 0)
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",
