@@ -81,7 +81,7 @@ monitoring:
 disruptionBudget:
   enabled: true
 
-# The Service for clients. It also takes nodePort, and fields of a Service's spec, such as type, loadBalancerSourceRanges or ipFamilyPolicy.
+# The Service for clients. It also takes port, nodePort, and fields of a Service's spec, such as type, loadBalancerSourceRanges or ipFamilyPolicy.
 service:
   labels: {}
   annotations: {}

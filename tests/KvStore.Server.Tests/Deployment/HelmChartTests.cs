@@ -124,6 +124,17 @@ public sealed class HelmChartTests
         pod.ToString().Should().NotContainAny("kvstore-client", "/certs/client", "10379");
     }
 
+    [Fact]
+    public async Task Jobs_MountTheirOwnVolumeInPlaceOfTheData_AndKeepTheirDroppedCapabilities()
+    {
+        const string Values = "extraVolumeMounts[0].name=data,extraVolumeMounts[0].mountPath=/logs,securityContext.capabilities.add[0]=IPC_LOCK,service.port=443";
+        var objects = await RenderAsync("kvstore", $"--set={NoKeys},{Values}");
+        var job = objects["Job/kvstore-start"]["spec"]["template"]["spec"]["containers"][0];
+        ((YamlSequenceNode)job["volumeMounts"]).Last()["name"].ToString().Should().Be("empty");
+        job["securityContext"]["capabilities"].ToString().Should().ContainAll("ALL", "IPC_LOCK");
+        objects["Service/kvstore"]["spec"]["ports"][0].ToString().Should().ContainAll("{ port, 443 }", "{ targetPort, 2379 }");
+    }
+
     [Theory]
     [InlineData("nameOverride=store", "shop-store")]
     [InlineData("nameOverride=shop", "shop")]
@@ -205,6 +216,11 @@ public sealed class HelmChartTests
     [InlineData("podLabels.app\\.kubernetes\\.io/name=x", "selects the members")]
     [InlineData("extraEnv[0].name=ETCD_NAME", "remove ETCD_NAME from extraEnv")]
     [InlineData("backup.schedule=@daily", "needs backup.claimName")]
+    [InlineData("service.nodePort=32379", "needs service.type")]
+    [InlineData("jobs.resources.limits.memory=256", "jobs.resources.limits.memory is 256")]
+    [InlineData("fullnameOverride=no", "no word of YAML")]
+    [InlineData("extraVolumes[0].name=tmp", "the chart has a volume tmp")]
+    [InlineData("networkPolicy.clients[0].ipBlock.cidr=10.0.0.0/8", "need networkPolicy.enabled")]
     [InlineData("service.tpye=NodePort", "tpye")]
     [InlineData("settings.ETCD_DATA_DIR=/tmp", "remove ETCD_DATA_DIR")]
     [InlineData("settings.ETCD_INITIAL_CLUSTER_STATE=new", "remove ETCD_INITIAL_CLUSTER_STATE")]

@@ -5,10 +5,10 @@ names of pods and jobs need room after it. members.sh uses NAME-restore. A name 
 {{- define "kvstore.name" -}}
 {{- $base := .Values.nameOverride | default "kvstore" -}}
 {{- $name := .Values.fullnameOverride | default (ternary .Release.Name (print .Release.Name "-" $base) (contains $base .Release.Name)) -}}
-{{- if and (regexMatch "^[a-z][-a-z0-9]{0,44}$" $name) (not (hasSuffix "-restore" $name)) -}}
+{{- if and (regexMatch "^[a-z][-a-z0-9]{0,44}$" $name) (not (regexMatch "-restore$|^(y|n|yes|no|on|off|true|false|null)$" $name)) -}}
 {{- $name -}}
 {{- else if or .Values.fullnameOverride .Values.nameOverride -}}
-{{- fail (printf "the name %s must begin with a letter, have at most 45 letters, digits and hyphens, and not end in -restore; set fullnameOverride" $name) -}}
+{{- fail (printf "the name %s must begin with a letter, have at most 45 letters, digits and hyphens, not end in -restore, and be no word of YAML such as no; set fullnameOverride" $name) -}}
 {{- else -}}
 kvstore-{{ .Release.Name | replace "." "-" | trunc 28 }}-{{ sha256sum .Release.Name | trunc 8 }}
 {{- end -}}

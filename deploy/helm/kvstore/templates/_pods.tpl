@@ -23,7 +23,8 @@ imagePullSecrets:
 {{- define "kvstore.containerSecurity" -}}
 {{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 securityContext:
-  {{- include "kvstore.merged" (list $security .Values.securityContext) | fromJson | toYaml | nindent 2 }}
+  {{- $capabilities := include "kvstore.merged" (list $security.capabilities (.Values.securityContext).capabilities) | fromJson }}
+  {{- include "kvstore.merged" (list $security .Values.securityContext (dict "capabilities" $capabilities)) | fromJson | toYaml | nindent 2 }}
 {{- end -}}
 
 {{/* Not the members' name, or their Services would lead to a job. */}}

@@ -25,17 +25,19 @@
 {{- end -}}
 {{- end -}}
 
-{{- with dig "limits" "memory" "" .Values.resources | toString -}}
+{{- range $path, $resources := dict "resources" .Values.resources "jobs.resources" ((.Values.jobs).resources | default dict) -}}
+{{- with dig "limits" "memory" "" $resources | toString -}}
 {{- if not (regexMatch "^((6[4-9]|[7-9][0-9])Mi|[1-9][0-9]{2,}Mi?|(0[.][1-9]|[1-9])[0-9.]*[GT]i?)$" .) -}}
-{{- fail (printf "resources.limits.memory is %s; write at least 64Mi, with a unit, such as 512Mi or 4Gi" .) -}}
+{{- fail (printf "%s.limits.memory is %s; write at least 64Mi, with a unit, such as 512Mi or 4Gi" $path .) -}}
 {{- end -}}
 {{- end -}}
 
 {{- /* Some releases of Kubernetes accept such a StatefulSet. They then stop a member, and refuse its new pod. */ -}}
-{{- range $resource, $limit := .Values.resources.limits -}}
-{{- $request := dig "requests" $resource "" $.Values.resources -}}
+{{- range $resource, $limit := $resources.limits -}}
+{{- $request := dig "requests" $resource "" $resources -}}
 {{- if and $request (gt (include "kvstore.amount" $request | float64) (include "kvstore.amount" $limit | float64)) -}}
-{{- fail (printf "resources.requests.%s is %v, above its limit of %v; lower the request, or raise the limit" $resource $request $limit) -}}
+{{- fail (printf "%s.requests.%s is %v, above its limit of %v; lower the request, or raise the limit" $path $resource $request $limit) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
@@ -47,7 +49,7 @@
 {{- end -}}
 
 {{- range .Values.extraEnv -}}
-{{- if or (regexMatch $own .name) (regexMatch "^(NAMESPACE|FURTHER_MEMBERS|KVCTL_(ENDPOINTS|CACERT|CERT|KEY))$" .name) (hasKey $.Values.settings .name) -}}
+{{- if or (regexMatch $own .name) (regexMatch "^(ETCD_PEER_CERT_ALLOWED_HOSTNAME|NAMESPACE|FURTHER_MEMBERS|KVCTL_(ENDPOINTS|CACERT|CERT|KEY))$" .name) (hasKey $.Values.settings .name) -}}
 {{- fail (printf "remove %s from extraEnv: the chart or its settings decide it" .name) -}}
 {{- end -}}
 {{- end -}}
@@ -56,6 +58,24 @@
 {{- if hasKey ($labels | default dict) "app.kubernetes.io/name" -}}
 {{- fail "the label app.kubernetes.io/name selects the members; to change it in a new release, set fullnameOverride" -}}
 {{- end -}}
+{{- end -}}
+
+{{- range .Values.extraVolumes -}}
+{{- if has .name (list "data" "tmp" "empty" "archive" "archive-key" "server-certs" "client-certs" "passwords") -}}
+{{- fail (printf "the chart has a volume %s; give the one in extraVolumes another name" .name) -}}
+{{- end -}}
+{{- end -}}
+
+{{- range .Values.extraVolumeMounts -}}
+{{- if has (clean .mountPath) (list "/tmp" "/var/lib/kvstore" "/certs/server" "/certs/client" "/passwords") -}}
+{{- fail (printf "the chart mounts %s; give the volume in extraVolumeMounts another path" .mountPath) -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and (.Values.service).nodePort (not (has .Values.service.type (list "NodePort" "LoadBalancer"))) -}}
+{{- fail "service.nodePort needs service.type: NodePort or LoadBalancer" -}}
+{{- else if and (or (.Values.networkPolicy).clients (.Values.networkPolicy).metrics) (not .Values.networkPolicy.enabled) -}}
+{{- fail "networkPolicy.clients and metrics need networkPolicy.enabled: true; without it, the ports are open to all" -}}
 {{- end -}}
 
 {{- if and (.Values.backup).schedule (not .Values.backup.claimName) -}}

@@ -71,7 +71,9 @@ spec:
             {{- if $hasUsers }}
             - {name: passwords, mountPath: /passwords, readOnly: true}
             {{- end }}
-            {{- include "kvstore.items" $.Values.extraVolumeMounts | indent 12 }}
+            {{- range $.Values.extraVolumeMounts }}
+            - {{ include "kvstore.merged" (list . (ternary (dict "name" "empty") dict (has .name (list "data" "tmp" "archive")))) }}
+            {{- end }}
       volumes:
         - name: empty
           emptyDir: {}

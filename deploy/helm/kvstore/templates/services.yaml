@@ -29,9 +29,9 @@ metadata:
   annotations: {{ toJson . }}
   {{- end }}
 spec:
-  {{- range $field, $value := omit $service "labels" "annotations" "nodePort" }}
+  {{- range $field, $value := omit $service "labels" "annotations" "port" "nodePort" }}
   {{ $field }}: {{ toJson $value }}
   {{- end }}
   selector: {{ include "kvstore.selector" . }}
   ports:
-    - {name: client, port: 2379{{ with $service.nodePort }}, nodePort: {{ int . }}{{ end }}}
+    - {name: client, port: {{ with $service.port }}{{ int . }}, targetPort: {{ end }}2379{{ with $service.nodePort }}, nodePort: {{ int . }}{{ end }}}
