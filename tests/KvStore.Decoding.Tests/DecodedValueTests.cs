@@ -54,6 +54,12 @@ public sealed class DecodedValueTests
         Compact(Stored("policy/v1beta1", "PodSecurityPolicy", Metadata("open"), Field(2, Field(1, 1)))).Should().Contain("\"privileged\":true");
     }
 
+    [Theory]
+    [InlineData("aesgcm:v1", "key:1")]
+    [InlineData("aescbc:v1", "prod:main:v2")]
+    [InlineData("kms:v1", "arn:aws:kms:x")]
+    public void KeyName_WithShortParts_IsWhole(string provider, string name) => Decode([.. Utf8($"k8s:enc:{provider}:{name}:"), 0, 0xB8, (byte)':', 7]).KeyName.Should().Be(name);
+
     [Fact]
     public void ManagedFields_AreShownWhenAskedFor() =>
         Decode(Pod()).WithManagedFields().ToYaml().Should().Contain("  managedFields:\n  - fieldsV1:\n      f:spec: {}\n    manager: kubectl\n");

@@ -177,20 +177,21 @@ public sealed class DecodedValue
         return new DecodedValue(bytes, ValueKind.Encrypted)
         {
             Provider = TerminalText.Line(provider == "kms" || version != "v1" ? $"{provider} {version}" : provider),
-            KeyName = TerminalText.Line(provider == "kms" ? name : WholeName(name, rest)),
+            KeyName = TerminalText.Line((provider, version) is ("kms", "v2") ? name : WholeName(name, rest, isCertain: provider == "kms")),
         };
     }
 
     /// <summary>
-    /// Only the name of a KMS cannot have colons, and nothing marks the end of another. So it goes on while the parts look like those of a time,
-    /// as k3s has them, or of a name. Random ciphertext does that once in 30,000 values.
+    /// Only the name of a KMS v2 cannot have colons, and nothing marks the end of another. So it goes on while the parts look like those of a time,
+    /// as k3s has them, of a name or of a number. Random ciphertext does that once in 5,000 values. That of a KMS v1 begins with a length, and never does.
     /// </summary>
-    private static string WholeName(string name, string rest)
+    private static string WholeName(string name, string rest, bool isCertain)
     {
         foreach (var part in rest.Split(':').SkipLast(1))
         {
             var isOfTime = name is [.., >= '0' and <= '9'] && part is [>= '0' and <= '9', >= '0' and <= '9', ..];
-            if (!(isOfTime || part.Length >= 4) || !part.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'))
+            var isNumber = part.TrimStart('v') is [_, ..] digits && digits.All(char.IsAsciiDigit);
+            if (!(isCertain || isOfTime || isNumber || part.Length >= 4) || !part.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'))
                 break;
             name += ":" + part;
         }

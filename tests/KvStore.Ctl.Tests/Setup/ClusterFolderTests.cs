@@ -35,11 +35,14 @@ public sealed class ClusterFolderTests : IDisposable
     public async Task Create_NamesTheNextStep_AndMistypedSettings()
     {
         await _machine.ShellAsync(
-            "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETCD_WAL_DIR=/proc/only/there > cluster/settings.env");
+            "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETC_LOG_FORMAT=json AWS_REGION=x ETCD_WAL_DIR=/proc/only/there > cluster/settings.env");
         var result = await _machine.AttemptAsync(In(Three));
         result.Output.Should().StartWith("changed: ").And.EndWith("run \"kvctl member install NAME.member\" there\n");
         result.Errors.Replace(PathOf("settings.env"), "FILE", StringComparison.Ordinal).Should().Be(
-            "warning: FILE: etcd_log_level has no effect; write it in capital letters\nwarning: FILE: unrecognized environment variable ETCD_QUOTA_BACKEND_BYTE\n");
+            "warning: FILE: etcd_log_level has no effect; write it in capital letters\nwarning: FILE: unrecognized environment variable ETCD_QUOTA_BACKEND_BYTE\n"
+            + "warning: FILE: ETC_LOG_FORMAT is no setting; their names begin with ETCD_\n");
+        await _machine.ShellAsync("printf '%s\\n' ETCD_AUTO_COMPACTION_MODE=periodc ETCD_AUTO_COMPACTION_RETENTION=1h > cluster/settings.env");
+        (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("periodc");
         await _machine.ShellAsync("echo ETCD_QUOTA_BACKEND_BYTES=much > cluster/settings.env");
         (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("invalid value \"much\" for ETCD_QUOTA_BACKEND_BYTES");
     }
@@ -47,18 +50,18 @@ public sealed class ClusterFolderTests : IDisposable
     [Fact]
     public async Task Create_CorrectsMistypedMembers_UnlessOneRunsOrHasJoined()
     {
-        string[] right = ["cluster", "create", _machine.Address("member1"), "member2=127.0.0.2", "member3=127.0.0.3"];
-        await _machine.InFolderAsync([.. right[..3], "membr2=127.0.0.2", "member3=127.0.0.33"]);
+        string[] right = ["cluster", "create", _machine.Address("member1"), _machine.Address("member2"), "member3=127.0.0.3"];
+        await _machine.InFolderAsync([.. right[..3], _machine.Address("membr2"), _machine.Address("member3")]);
         var (authority, settings) = (await File.ReadAllTextAsync(PathOf("ca.crt")), Member("member1").Settings);
         (await _machine.RefusedAsync(In(right))).Should().Contain("add --correct");
         using (var started = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, new Uri(settings["ETCD_LISTEN_PEER_URLS"]).Port))
         {
             started.Start();
-            (await _machine.RefusedAsync(In([.. right, "--correct"]))).Should().Contain("member1 has started already");
+            (await _machine.RefusedAsync(In([.. right[..2], "other=127.0.0.3", "--correct"]))).Should().Contain("member1 has started already");
         }
 
         await _machine.ChangesOnceAsync(In([.. right, "--correct"]));
-        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :; grep -lF 127.0.0.33 cluster/* || :")).Should().Be(authority + "0\n");
+        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :")).Should().Be(authority + "0\n");
         Certificate("member3").MatchesHostname("127.0.0.3").Should().BeTrue();
         Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"].Should().NotBe(settings["ETCD_INITIAL_CLUSTER_TOKEN"]);
 

@@ -53,7 +53,8 @@ internal static class MakeMirrorCommand
         {
             await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () => $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}").ConfigureAwait(false);
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
+        catch (Exception ended) when (ended is GrpcException { Code: StatusCode.ResourceExhausted }
+            || (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested))
         {
             if (mirror.Revision > 0)
                 call.Errors.Write($"mirrored up to revision {mirror.Revision}; continue with --rev {mirror.Revision + 1}\n");

@@ -1,10 +1,12 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Text.RegularExpressions;
+using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
 /// <summary>Runs `kvstore check`, because only the server knows its settings.</summary>
-internal sealed class ServerCheck(string program)
+internal sealed partial class ServerCheck(string program)
 {
     public const string Unrecognized = "warning: unrecognized environment variable ";
 
@@ -32,6 +34,11 @@ internal sealed class ServerCheck(string program)
     /// <summary>What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not be here.</summary>
     public IEnumerable<string> TypingErrors(string settings) => Run(settings, user: null).Output.Split('\n')
         .Where(line => line.StartsWith(Unrecognized, StringComparison.Ordinal) || line.StartsWith($"warning: {settings}: ", StringComparison.Ordinal)
-            || line.StartsWith("error: invalid value ", StringComparison.Ordinal))
-        .Select(line => line.Split(": ", 2)[1].Replace($"{settings}: ", "", StringComparison.Ordinal));
+            || (line.StartsWith("error: ", StringComparison.Ordinal) && !line.StartsWith("error: --", StringComparison.Ordinal) && !line.Contains('/', StringComparison.Ordinal)))
+        .Select(line => line.Split(": ", 2)[1].Replace($"{settings}: ", "", StringComparison.Ordinal))
+        .Concat(EnvironmentFile.Read(settings).Values.Keys.Where(static name => !KnownName().IsMatch(name)).Select(static name => $"{name} is no setting; their names begin with ETCD_"));
+
+    /// <summary>The server's own variables, and those of its runtime and libraries.</summary>
+    [GeneratedRegex("^((ETCD|DOTNET|AWS|OTEL|SSL|MALLOC)_|TZ$|TMPDIR$)|_PROXY$", RegexOptions.IgnoreCase)]
+    private static partial Regex KnownName();
 }

@@ -47,7 +47,7 @@ internal static class ClusterCommands
                     + " them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir");
             }
 
-            if (members.Find(member => record.Members.Exists(known => Is(known, member)) && IsListening(member)) is { } running)
+            if (record.Members.Find(IsListening) is { } running)
             {
                 throw Outcome.Refusal(
                     $"{running.Name} has started already. If a majority runs, take the wrong member out with \"kvctl cluster remove\", and add the right one with \"add\". "
@@ -81,7 +81,7 @@ internal static class ClusterCommands
     }
 
     /// <summary>A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port open to this machine.</summary>
-    private static bool IsListening(MemberAddress member) => new[] { member.PeerUrl, member.ClientUrl }.Select(static url => new Uri(url)).Any(static url =>
+    private static bool IsListening(RecordedMember member) => member.PeerUrls.Concat(member.ClientUrls).Select(static url => new Uri(url)).Any(static url =>
     {
         using var client = new TcpClient();
         try
