@@ -66,6 +66,7 @@ public sealed class TakeoverStartTests
         await cluster.StartAllAsync(Checkout.Server);
         await UntilLoggedAsync(cluster.Members[0], "member/snap/db is no database any more");
         await UntilLoggedAsync(cluster.Members[0], "kvctl takeover finish --data-dir");
+        (await RefusalAsync(Checkout.Ctl, database + SetAside)).Should().Contain("is outdated", "also while the member locks it");
         await cluster.Members[0].TerminateAsync();
         File.Copy(database, copy);
         (await RefusalAsync(Checkout.Ctl, copy)).Should().Contain("it is the note that replaces etcd's member/snap/db");

@@ -78,9 +78,11 @@ internal static class TakeoverCommands
     private static List<string> CheckSpace(Invocation call, NodeOptions etcd, EtcdDirectory directory)
     {
         var (needed, free) = (EtcdDirectory.SpaceFor(directory.DatabaseBytes), new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace);
-        Say(call, $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: etcd {directory.Version}, "
+        Say(call, $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: cluster version {directory.Version}, "
             + $"database {Size(directory.DatabaseBytes)}, needs up to {Size(needed)}, has {Size(free)} free");
         SayOrder(call, [.. directory.Members.Members.Select(static member => member.ToMessage())], leader: 0);
+        if (directory.Members.Members.Count > 1)
+            Say(call, "this order does not know the leader; if the check without --data-dir gives another one, follow that on all machines");
         if (free < needed)
             return [$"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag"];
         // The log may have a disk of its own.

@@ -11,7 +11,7 @@ internal static class DataDirectory
 {
     private static readonly TimeSpan LockRetryInterval = TimeSpan.FromMilliseconds(100); // short enough that the user does not notice it
 
-    public static Option<string> Flag { get; } = KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the data directory of a stopped server");
+    public static Option<string> Flag { get; } = KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
 
     public static Option<string> WalFlag { get; } = KvStore.Ctl.Flag.Text("--wal-dir", "", "Path to the WAL directory, if the server uses --wal-dir");
 

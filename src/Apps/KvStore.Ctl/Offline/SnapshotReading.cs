@@ -7,6 +7,8 @@ namespace KvStore.Ctl;
 /// <summary>Opens a snapshot for a command. An error of the file or the disk ends the program with one line.</summary>
 internal static class SnapshotReading
 {
+    private const string Remedy = "take backups with `kvctl snapshot save`";
+
     /// <param name="path">The file.</param>
     /// <param name="act">The operation that etcdutl names if the file is missing: `open` or `stat`.</param>
     /// <param name="read">Reads the snapshot.</param>
@@ -39,6 +41,8 @@ internal static class SnapshotReading
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
+            // A running member locks that file.
+            RefuseOutdatedDatabase(name, path);
             throw new CtlException(ExitCode.Error, GoText.Of(failed.Message));
         }
     }
@@ -59,9 +63,13 @@ internal static class SnapshotReading
 
     private static void RefuseRemainsOfEtcd(ReadOnlyFile file, string name, string path)
     {
-        const string Remedy = "take backups with `kvctl snapshot save`";
         if (EtcdRemains.IsNote(file))
             throw new CtlException(ExitCode.Error, $"{path} has no data: it is the note that replaces etcd's member/snap/db after a takeover; {Remedy}");
+        RefuseOutdatedDatabase(name, path);
+    }
+
+    private static void RefuseOutdatedDatabase(string name, string path)
+    {
         var target = File.ResolveLinkTarget(Path.GetFullPath(name), returnFinalTarget: true)?.FullName ?? Path.GetFullPath(name);
         if (EtcdRemains.IsOutdatedDatabase(new OsFileSystem(), Path.GetDirectoryName(target)!, Path.GetFileName(target)))
             throw new CtlException(ExitCode.Error, $"{path} is outdated: it lacks all writes since the takeover from etcd; {Remedy}. To use the old data anyway, copy the file elsewhere");

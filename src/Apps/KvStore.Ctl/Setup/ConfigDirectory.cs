@@ -27,7 +27,7 @@ internal sealed class ConfigDirectory : IDisposable
         _call = call;
         var path = Path.GetFullPath(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)));
         if (!Directory.Exists(path))
-            throw Outcome.Refusal($"there is no directory {path}; install the package kvstore first");
+            throw Outcome.Refusal($"there is no directory {path}; install the package kvstore first, or create it");
         if (!FileNames.MayChange(path))
             throw Outcome.Refusal($"cannot write in {path}; use sudo");
         (SettingsPath, CertificatesPath) = (Path.Combine(path, "kvstore.env"), Path.Combine(path, "certs"));
