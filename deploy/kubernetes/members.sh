@@ -25,7 +25,7 @@ founders=3
 
 say() { printf 'members.sh: %s\n' "$*" >&2; }
 die() { say "$@"; exit 1; }
-kubectl() { command kubectl ${KVSTORE_NAMESPACE:+--namespace "$KVSTORE_NAMESPACE"} "$@"; }
+if [ -n "${KVSTORE_NAMESPACE-}" ]; then kubectl() { command kubectl --namespace "$KVSTORE_NAMESPACE" "$@"; }; fi
 field() { kubectl get statefulset "$SET" -o "jsonpath={$1}"; }
 
 # Repeats a command for $1 seconds at most, until it succeeds.

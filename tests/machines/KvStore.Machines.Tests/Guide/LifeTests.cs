@@ -54,7 +54,7 @@ public sealed class LifeTests(Releases releases)
         await room.SendMemberFileAsync(2);
         (await room.FailBlockAsync("first-start", "truncate -s 2000 given.member", on: 2)).Should().Contain("given.member is damaged");
         await room.SendMemberFileAsync(2, "member1");
-        (await room.FailBlockAsync("first-start", on: 2)).Should().ContainAll("https://10.0.0.1:2380: Cannot assign requested address", "nothing was changed");
+        (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("is for member1 at 10.0.0.1, and this machine does not have that address");
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");

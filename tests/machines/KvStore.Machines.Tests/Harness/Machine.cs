@@ -2,7 +2,7 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>A fresh Debian server in a container, with systemd, ssh and cron running. Disposal is a loss of power and of the disk.</summary>
+/// <summary>A fresh Debian server in a container, with systemd and ssh running. Disposal is a loss of power and of the disk.</summary>
 internal sealed class Machine : IAsyncDisposable
 {
     private Machine()
