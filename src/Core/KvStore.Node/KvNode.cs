@@ -49,7 +49,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         Vitals = new Vitals(options);
         _codec = new PeerCodec(restored.Identity.Cluster, self);
         var sender = new PeerSender(_codec, platform.Network);
-        var raft = new RaftCore(RaftOptionsFor(options, self), restored.Raft, prng.Fork());
+        var raft = new RaftCore(RaftOptionsFor(options, self, platform.Network), restored.Raft, prng.Fork());
 
         var consensusTo = new ConsensusOutboxes();
         var applyTo = new ApplyOutboxes();
@@ -69,7 +69,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             restored.Store,
             backgroundTo,
             new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
-            new SnapshotReceiver(options, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
+            new SnapshotReceiver(options, new SnapshotRoom(options, self, platform.Files), restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
             new StoreCopies(options, restored.Catalog, platform.Replies))
         {
@@ -203,9 +203,10 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _log.Dispose();
     }
 
-    private static RaftOptions RaftOptionsFor(NodeOptions options, MemberId self) => new()
+    private static RaftOptions RaftOptionsFor(NodeOptions options, MemberId self, IPeerNetwork network) => new()
     {
         Self = self,
+        PriorityOf = member => member == self ? options.Priority : network.PriorityOf(member),
         ElectionTicksMin = options.ElectionTicks,
         ElectionTicksMax = (2 * options.ElectionTicks) - 1,
         PreVote = options.PreVote,

@@ -25,6 +25,7 @@ internal static class MembershipCodec
             Id = change.Member.Value,
             IsLearner = change.Kind == MembershipRequestKind.AddLearner,
             AutoPromote = change.AutoPromote,
+            IsReadReplica = change.IsReadReplica,
             Replaces = isReplacement ? 0 : change.Replaces.Value,
         };
         record.PeerUrls.Add(MemberIdentity.Ordered(change.PeerUrls));

@@ -19,6 +19,9 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
     /// <summary>For an added or adopted learner: the leader promotes it by itself when it has started and caught up.</summary>
     public bool AutoPromote { get; init; }
 
+    /// <summary>For an added or adopted learner: it is a read replica. All members must know <see cref="Platform.PeerFeatures.ReadReplicas"/>.</summary>
+    public bool IsReadReplica { get; init; }
+
     /// <summary>
     /// For an added or adopted learner: the voter that it will replace. For a promotion: the voter that the same joint change
     /// removes; the leader sets it from the learner's record.
@@ -35,6 +38,6 @@ public enum MembershipRequestKind
     Remove = 3,
     Update = 4,
 
-    /// <summary>Makes the leader promote an existing learner automatically.</summary>
+    /// <summary>Sets whether the leader promotes an existing learner automatically, and whether it is a read replica.</summary>
     Adopt = 5,
 }

@@ -239,7 +239,14 @@ public sealed record NodeOptions
     /// <summary>Refuse membership changes that would leave too few running members (etcd's strict-reconfig-check).</summary>
     public bool StrictReconfigCheck { get; init; } = true;
 
+    /// <summary>Read replicas do not count.</summary>
     public int LearnersMax { get; init; } = 1;
+
+    /// <summary>This member's <see cref="LeaderPriority"/>.</summary>
+    public int Priority { get; init; } = LeaderPriority.Default;
+
+    /// <summary>How long a leader that came by a transfer keeps the leadership from members of a higher priority.</summary>
+    public TimeSpan TransferHold { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
     /// The maximum number of membership changes that wait for an earlier one; further ones are refused ("too many requests"). Much

@@ -57,6 +57,9 @@ public abstract record NodeRequest(NodeLane Lane)
     /// <summary>Answered when the target is the leader, or with the error. If this member is not the leader, the answer is "not leader".</summary>
     public sealed record TransferLeadership(MemberId Target) : NodeRequest(NodeLane.Consensus);
 
+    /// <summary>Null ends a withdrawal. There is no answer; the status shows it from the next tick on.</summary>
+    public sealed record Withdraw(Withdrawal? Withdrawal) : NodeRequest(NodeLane.Consensus);
+
     /// <summary>Computes the hash of the key space at a revision (zero: the current one). The answer is this member's HashKVResponse.</summary>
     public sealed record HashKv(Revision At, bool IsForMembers = false) : NodeRequest(NodeLane.Background);
 

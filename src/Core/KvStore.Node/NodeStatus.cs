@@ -91,12 +91,24 @@ public sealed record NodeStatus
     /// </summary>
     public bool AnswersAlone { get; init; }
 
+    /// <summary>True for a learner that serves every call.</summary>
+    public bool IsReadReplica { get; init; }
+
+    /// <summary>Null unless this member has no vote and cannot do its work.</summary>
+    public Withdrawal? Withdrawal { get; init; }
+
     /// <summary>The counters of the member since its start.</summary>
     public NodeCounters Counters { get; init; }
 
     public bool IsLeader => Role == NodeRole.Leader;
 
     public bool IsLearner => Role == NodeRole.Learner;
+
+    /// <summary>False also for a member that joins, until it has applied its own addition.</summary>
+    public bool IsVoter => Members.Any(member => member.Id == Self && !member.IsLearner);
+
+    /// <summary>True for a learner as etcd has them, which refuses most calls.</summary>
+    public bool IsPlainLearner => IsLearner && !IsReadReplica;
 
     public bool HasLeader => !Leader.IsNone;
 }

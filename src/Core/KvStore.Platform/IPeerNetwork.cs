@@ -24,6 +24,9 @@ public interface IPeerNetwork
     /// <summary>What a member has said that it understands, when it last connected. Nothing, if it has not been heard from.</summary>
     PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
 
+    /// <summary>The <see cref="LeaderPriority"/> that a member had when it last connected.</summary>
+    int PriorityOf(MemberId member) => LeaderPriority.Default;
+
     /// <summary>Adds a member, or changes its peer URLs.</summary>
     void SetPeer(MemberId member, IReadOnlyList<string> urls);
 
@@ -73,8 +76,11 @@ public enum PeerFeatures
     /// <summary>A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.</summary>
     ComparedTables = 64,
 
+    /// <summary>A learner can be a read replica. A learner whose data differs is told so, and stops serving.</summary>
+    ReadReplicas = 128,
+
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | CallBacks | ComparedTables,
+    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | CallBacks | ComparedTables | ReadReplicas,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

@@ -9,6 +9,15 @@ public static class KvStoreErrors
     /// <summary>The error in a member's status that says why it has raised the NOSPACE alarm below its quota.</summary>
     public const string KeysBeyondMemory = "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
 
+    /// <summary>Begins the error of a member without a vote that has stopped serving, in its status and for its clients.</summary>
+    public const string WithdrawnPrefix = "kvstore: this member has stopped serving: ";
+
+    public static readonly EtcdError ReplicaIsNotPromoted = new(
+        GrpcCode.FailedPrecondition, "kvstore: a read replica is not promoted: first make it a learner with `kvctl member update ID --read-replica=false`");
+
+    public static readonly EtcdError OnlyLearnersAreReplicas =
+        new(GrpcCode.FailedPrecondition, "kvstore: this member votes, and a vote cannot be taken away: remove it, and add it again as a read replica");
+
     public static readonly EtcdError OnlyVotersAreReplaced =
         new(GrpcCode.FailedPrecondition, "kvstore: only a voting member can be replaced: remove this learner and add another");
 

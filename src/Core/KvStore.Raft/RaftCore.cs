@@ -76,6 +76,9 @@ public sealed class RaftCore
     /// <summary>This member's own fitness. Set it before <see cref="Tick"/>.</summary>
     public Fitness Fitness { get; set; }
 
+    /// <summary>Set it on a learner that has no room for more. It then tells its leader that it is full.</summary>
+    public bool TakesNoEntries { get; set; }
+
     /// <summary>The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.</summary>
     public Fitness FitnessOfOthers => Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self) : Leader.IsNone ? Fitness.Sick : _follower.FitnessOfOthers;
 

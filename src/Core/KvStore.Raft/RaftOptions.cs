@@ -28,6 +28,9 @@ public sealed record RaftOptions
     /// <summary>Ask for votes soon after the start, as after losing the connection to a leader. For a member whose last leader is known to be gone.</summary>
     public bool ElectsEarly { get; init; }
 
+    /// <summary>The <see cref="LeaderPriority"/> of any member, also of this one. It may change when a member restarts.</summary>
+    public Func<MemberId, int> PriorityOf { get; init; } = static _ => LeaderPriority.Default;
+
     /// <summary>A leader steps down if it has no quorum, and followers with a live leader grant no votes (thesis §6.2, §6.4).</summary>
     public bool CheckQuorum { get; init; } = true;
 

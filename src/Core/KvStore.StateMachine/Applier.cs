@@ -62,6 +62,9 @@ public sealed class Applier
 
     public AlarmTable Alarms => _alarms.Table;
 
+    /// <inheritdoc cref="AlarmApplier.OutOfMemory"/>
+    public IReadOnlySet<MemberId> OutOfMemory => _alarms.OutOfMemory;
+
     public LimitTable Limits => _limits.Table;
 
     public ClusterState Cluster => _cluster.State;

@@ -30,6 +30,9 @@ public sealed record ApiOptions
     /// <summary>--audit-log; null if it is off. The node and the middleware must report to the same trail.</summary>
     public AuditTrail? Audit { get; init; }
 
+    /// <summary>For the status. Null if the member has no zone, and the default priority.</summary>
+    public Protocol.Etcd.Placement? Placement { get; init; }
+
     /// <summary>Null unless the member has an archive.</summary>
     public Func<Protocol.Archives.ArchiveStatus>? ArchiveStatus { get; init; }
 

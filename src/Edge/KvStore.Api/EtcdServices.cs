@@ -44,7 +44,8 @@ public sealed class EtcdServices : IDisposable
         Calls = nodeCalls;
         Comparison = new MemberComparison(node, nodeCalls, peers, new StateAnswers(node, nodeCalls, measures.HashOfRevision, options.Time), options.Time);
         Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options.Time);
-        PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress);
+        NonVoter = new NonVoterGuard(node, quota.Keys);
+        PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter);
         Refusals = options.Refusals;
         Table = new GrpcServiceTable { NewCall = static start => new EtcdCall(start) };
         _passwords = new PasswordHasher(security, options.Refusals);
@@ -55,7 +56,7 @@ public sealed class EtcdServices : IDisposable
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
         var cluster = new ClusterService(node, nodeCalls, promotion, proposals, headers, measures);
-        var membership = new MembershipService(node, nodeCalls, proposals, progress, headers);
+        var membership = new MembershipService(node, nodeCalls, peers, proposals, progress, headers);
         var maintenance = new MaintenanceService(node, nodeCalls, quota, obstacles, headers, measures, options);
         var auth = new AuthService(node, nodeCalls, _passwords, headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
@@ -90,6 +91,8 @@ public sealed class EtcdServices : IDisposable
 
     public CorruptionCheck Corruption { get; }
 
+    public NonVoterGuard NonVoter { get; }
+
     public HealthEndpoint HealthEndpoint { get; }
 
     public VersionEndpoint VersionEndpoint { get; }
@@ -109,7 +112,11 @@ public sealed class EtcdServices : IDisposable
     public void Record(GrpcCall call, GrpcStatus status, long ended) => _recorder?.OnFinished(call, status, ended);
 
     /// <summary>Call this with each tick if <see cref="ApiOptions.Memory"/> limits the keys.</summary>
-    public void OnTick() => _quota.OnTick();
+    public void OnTick()
+    {
+        _quota.OnTick();
+        NonVoter.OnTick();
+    }
 
     public void Dispose()
     {

@@ -16,7 +16,9 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     public GrpcStatus Admit(GrpcCall call)
     {
         var status = node.Status;
-        if (status.IsLearner && !IsAllowedOnLearner(call.Method))
+        if (status.Withdrawal is { } withdrawal && !IsAboutTheMember(call.Method))
+            return new GrpcStatus(StatusCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason);
+        if (status.IsPlainLearner && !IsAllowedOnLearner(call.Method))
             return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))
             return EtcdErrors.InvalidClientApiVersion.ToStatus();
@@ -38,14 +40,11 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
         _ => false,
     };
 
-    /// <summary>
-    /// A learner answers Status, serializable ranges (the handler checks that) and the snapshot stream. It also answers Health and Top,
-    /// which are not etcd services.
-    /// </summary>
-    private static bool IsAllowedOnLearner(RpcMethod method) => method.Path is
+    /// <summary>As in etcd, a learner answers serializable ranges (the handler checks that) and the snapshot stream.</summary>
+    private static bool IsAllowedOnLearner(RpcMethod method) => IsAboutTheMember(method) || method.Path is "/etcdserverpb.Maintenance/Snapshot" or "/etcdserverpb.KV/Range";
+
+    private static bool IsAboutTheMember(RpcMethod method) => method.Path is
         "/etcdserverpb.Maintenance/Status" or
-        "/etcdserverpb.Maintenance/Snapshot" or
-        "/etcdserverpb.KV/Range" or
         TopService.Path or
         "/grpc.health.v1.Health/Check" or
         "/grpc.health.v1.Health/Watch";

@@ -128,6 +128,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
     public PeerFeatures FeaturesOf(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.Features : PeerFeatures.None;
 
+    public int PriorityOf(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.Priority : LeaderPriority.Default;
+
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
         Check.That(member != Options.Self && !member.IsNone, "a member cannot be its own peer");

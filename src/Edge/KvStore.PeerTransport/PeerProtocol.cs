@@ -30,6 +30,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     internal const string FrameBytesHeader = "kv-frame-bytes";
     internal const string FeaturesHeader = "kv-features";
     internal const string MemoryHeader = "kv-memory-bytes";
+    internal const string PriorityHeader = "kv-priority";
     internal const string ChannelHeader = "kv-channel";
     internal const string MethodHeader = "kv-method";
     internal const string IntroductionHeader = "kv-introduction";
@@ -44,6 +45,9 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
 
     /// <summary>The sender's memory budget. Null if it has not told one, as older releases.</summary>
     public long? MemoryBytes { get; init; }
+
+    /// <summary>The sender's <see cref="LeaderPriority"/>. The default needs no header.</summary>
+    public int Priority { get; init; } = LeaderPriority.Default;
 
     /// <summary>The sender's text for the receiver's <see cref="IPeerGate"/>. Older releases send none.</summary>
     public string? Introduction { get; init; }
@@ -62,6 +66,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
             FrameBytesMax = options.FrameBytesMax,
             Features = PeerFeatures.All,
             MemoryBytes = options.MemoryBytes,
+            Priority = options.Priority,
         };
 
     internal Metadata ToMetadata()
@@ -75,6 +80,8 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         metadata.Add(FeaturesHeader, ((int)Features).ToString(CultureInfo.InvariantCulture));
         if (MemoryBytes is { } memory)
             metadata.Add(MemoryHeader, memory.ToString(CultureInfo.InvariantCulture));
+        if (Priority != LeaderPriority.Default)
+            metadata.Add(PriorityHeader, Priority.ToString(CultureInfo.InvariantCulture));
         if (Introduction is not null)
             metadata.Add(IntroductionHeader, Introduction);
         // Leave out URLs with other characters: the path of a socket can have them, but a header cannot.
@@ -95,6 +102,7 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
         {
             Introduction = header(IntroductionHeader),
             MemoryBytes = long.TryParse(header(MemoryHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var memory) ? memory : null,
+            Priority = int.TryParse(header(PriorityHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var priority) ? priority : LeaderPriority.Default,
         };
         if (int.TryParse(header(FeaturesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var features))
             handshake = handshake with { Features = (PeerFeatures)features };

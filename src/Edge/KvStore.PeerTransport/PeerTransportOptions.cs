@@ -18,6 +18,9 @@ public sealed record PeerTransportOptions
     /// <summary>This member's memory budget, which it tells its peers.</summary>
     public long? MemoryBytes { get; init; }
 
+    /// <summary>This member's <see cref="LeaderPriority"/>, which it tells its peers.</summary>
+    public int Priority { get; init; } = LeaderPriority.Default;
+
     /// <summary>Null accepts every peer with the right IDs.</summary>
     public IPeerGate? Gate { get; init; }
 

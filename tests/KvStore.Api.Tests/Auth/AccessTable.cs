@@ -126,6 +126,7 @@ internal static class AccessTable
         yield return new(service + "MemberPromote", new MemberPromoteRequest { ID = 77 }, Root);
         const string own = "/kvstore.membership.Membership/";
         yield return new(own + "Join", new JoinRequest { PeerUrls = { "http://d:2380" }, Replaces = 77 }, Root);
+        yield return new(own + "SetReplica", new SetReplicaRequest { MemberId = 77 }, Root);
         yield return new(own + "Progress", new ProgressRequest(), Root);
     }
 

@@ -60,6 +60,20 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _hosts.Select(static host => host.Member.Auth.Revision.Value).Should().Equal(3, 3, 3);
     }
 
+    /// <summary>Without the second voter's answer, no majority says who is right.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Learner_ThatDiffers_RaisesNoAlarm_AndIsToldIfAMajorityAgrees(bool isVoterAway)
+    {
+        Leader.Member.Status = Leader.Member.Status with { Members = [.. Ids.Select(static id => new StateMachine.Member { Id = id, IsLearner = id == Ids[2] })] };
+        _away = isVoterAway ? Ids[1] : default;
+        Each(static (member, i) => AddUsers(member, (i == 2 ? "mallory" : "alice", "same")));
+        await CheckAsync();
+        Leader.Member.Applied.Alarms.Should().BeEmpty();
+        _hosts.Select(static host => host.Services.NonVoter.HasOtherData).Should().Equal(false, false, !isVoterAway);
+    }
+
     [Fact]
     public async Task Passwords_OfMoreUsersThanAPageHolds_AreAllAligned()
     {

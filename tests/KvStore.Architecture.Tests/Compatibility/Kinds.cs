@@ -124,7 +124,7 @@ internal static class Kinds
     }
 
     private static bool IsEtcds(FieldDescriptor field) =>
-        field.ContainingType != StatusResponse.Descriptor || field.FieldNumber is not (StatusResponse.ArchiveFieldNumber or StatusResponse.CatchingUpFieldNumber);
+        field.FieldNumber < StatusResponse.ArchiveFieldNumber && field.ContainingType != Placement.Descriptor;
 
     private static string TypeOf(FieldDescriptor field)
     {

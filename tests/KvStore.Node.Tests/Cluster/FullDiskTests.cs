@@ -82,6 +82,29 @@ public sealed class FullDiskTests
         }
     }
 
+    [Fact]
+    public void SnapshotForALearner_ThatDidNotFit_IsFetchedAgainOnlyWhenItsDiskHasGrown()
+    {
+        var cluster = TestCluster.Found(1, seed: 73, ShortLog);
+        var leader = cluster.Leader();
+        for (var i = 0; i < 60; i++)
+            cluster.AwaitOk(leader, leader.Put("k", "after"));
+        var add = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"] };
+        cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, add)));
+        var learner = cluster.Join(add.Member, "m9");
+        learner.Disk.CapacityBytes = 10_000_000;
+        learner.Stores.Options.BeforeCall = static call => _ = call == StoreCall.Write ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
+
+        cluster.Run(TimeSpan.FromMinutes(5));
+        learner.Traced.Count(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted).Should().Be(1);
+        Failures(leader).Should().BeInRange(5, 10);
+
+        MakeSpace(learner);
+        learner.Disk.CapacityBytes *= 2;
+        cluster.Run(TimeSpan.FromSeconds(70));
+        learner.Get("k").Should().Be("after");
+    }
+
     private static int Failures(TestMember member) =>
         member.Traced.Count(traced => traced.Kind == Primitives.TraceKind.SnapshotSendFinished && traced.Detail?.Length > 0);
 

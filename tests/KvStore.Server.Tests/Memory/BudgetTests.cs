@@ -37,6 +37,8 @@ public sealed class BudgetTests
         (await CallAsync(small, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().Contain(KvStoreErrors.KeysBeyondMemory);
         (await CallAsync(large, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().ContainSingle().Which.Should().Contain("NOSPACE");
         cluster.Members[1].Process.Errors.Should().Contain("the keys do not fit into this member's memory");
+        foreach (var member in cluster.Members)
+            await member.UntilLoggedAsync("\"name\":\"m2\",\"hint\":\"the keys do not fit into the named member's memory");
         await EmptyAsync(small, keys);
         cluster.AssertAllLive();
     }

@@ -50,7 +50,16 @@ internal sealed class MembershipFaults(NodeRun run)
         if (run.Leader is not { } leader)
             return;
         var members = leader.Node!.Status.Members;
-        var learner = members.FirstOrDefault(static member => member.IsLearner);
+        if (members.FirstOrDefault(static member => member.IsReadReplica) is { } replica && run.Sites.DrawReplica() && run.Sites.DrawReplica())
+        {
+            if (run.Sites.DrawReplica())
+                Ask(leader, MembershipRequestKind.Adopt, replica.Id, "made a plain learner", static () => { });
+            else
+                Ask(leader, MembershipRequestKind.Promote, replica.Id, "promoted after it was a read replica", static () => { });
+            return;
+        }
+
+        var learner = members.FirstOrDefault(static member => member is { IsLearner: true, IsReadReplica: false });
         var voters = members.Count(static member => !member.IsLearner);
         if (learner is not null && World.Chance.Chance(2, 3))
             Ask(leader, MembershipRequestKind.Promote, learner.Id, "promoted", static () => { });
@@ -93,6 +102,12 @@ internal sealed class MembershipFaults(NodeRun run)
     private void Add(NodeMember leader, List<Member> voters)
     {
         var id = new MemberId(FirstAdded + _added++);
+        if (run.Sites.DrawReplica())
+        {
+            Ask(leader, MembershipRequestKind.AddLearner, id, "added as a read replica", () => Join(id), isReplica: true);
+            return;
+        }
+
         var replaces = World.Chance.Chance(1, 2) ? voters[World.Chance.Below(voters.Count)].Id : MemberId.None;
         Ask(leader, MembershipRequestKind.AddLearner, id, replaces.IsNone ? "added" : "added for another", () => Join(id), replaces);
     }
@@ -124,7 +139,7 @@ internal sealed class MembershipFaults(NodeRun run)
     private void Remove(NodeMember leader, MemberId member) =>
         Ask(leader, MembershipRequestKind.Remove, member, member == leader.Id ? "removed itself as leader" : "removed", static () => { });
 
-    private void Ask(NodeMember leader, MembershipRequestKind kind, MemberId member, string probe, Action done, MemberId replaces = default)
+    private void Ask(NodeMember leader, MembershipRequestKind kind, MemberId member, string probe, Action done, MemberId replaces = default, bool isReplica = false)
     {
         var request = new RequestId(World.Chance.NextUInt64() | (1UL << 63));
         LastChange = _lastAsked = World.Now;
@@ -139,6 +154,7 @@ internal sealed class MembershipFaults(NodeRun run)
         leader.Process!.Run(() => leader.Node!.TryAsk(request, new MembershipRequest
         {
             Kind = kind, Member = member, PeerUrls = OddAddresses.Of(request, member), AutoPromote = !replaces.IsNone, Replaces = replaces,
+            IsReadReplica = isReplica,
         }));
     }
 }

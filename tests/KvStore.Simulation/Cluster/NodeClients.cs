@@ -184,6 +184,8 @@ internal sealed class NodeClients(NodeRun run)
         _calls[request] = (member, _) =>
         {
             using var view = member.Node!.OpenView();
+            if (member.Node.Status.IsReadReplica)
+                World.Sometimes("a read replica's linearizable read was judged");
             if (History.OnAnswer(request, view.Current))
                 Observe(view, key);
         };

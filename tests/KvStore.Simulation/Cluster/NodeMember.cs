@@ -57,7 +57,7 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.World.Note($"member {Id} starts");
         process.Run(() =>
         {
-            var node = KvNode.Start(DoorsOf(process), _run.Options, _plan);
+            var node = KvNode.Start(DoorsOf(process), _run.Options with { Priority = _run.Sites.PriorityOf(Id) }, _plan);
             Node = node;
             Shown = Revision.Zero;
             using (var view = node.OpenView())

@@ -48,7 +48,8 @@ public sealed class NodeRun
         World = new SimulatedWorld(seed, lines);
         _sampling = new Prng(~seed);
         Plan = FaultPlan.Of(World.Chance);
-        Options = WithLittleMemory(DrawOptions(World.Chance));
+        Options = WithLittleMemory(DrawOptions(World.Chance)) with { TransferHold = Sites.TransferHold };
+        Sites = new Sites(this, seed);
         Faults = NodeFaults.Of(World.Chance);
         _operator = new MembershipFaults(this);
         _sick = new SickPhase(this);
@@ -58,6 +59,8 @@ public sealed class NodeRun
             Faults = Plan.Network with { DuplicatesLogFrames = false },
             // No larger than what the options make necessary: many small entries, or the largest command alone.
             FrameBytesMax = _ => Math.Max(Options.CommandBytesMax, AppendBytesMax) + AroundEntriesBytesMax,
+            Priorities = Sites.PriorityOf,
+            Distance = Sites.Distance,
         };
         States = new StateChecks(World);
         Events = new EventHistory(World);
@@ -84,6 +87,8 @@ public sealed class NodeRun
     internal NodeFaults Faults { get; }
 
     internal NodeOptions Options { get; }
+
+    internal Sites Sites { get; }
 
     /// <summary>The members that were not switched off for good.</summary>
     internal IReadOnlyList<NodeMember> Active => _active;
@@ -210,6 +215,7 @@ public sealed class NodeRun
         Repeat(Plan.CrashEvery, () => AnyMember().Kill());
         Repeat(Plan.DiskFaultEvery, BreakADisk);
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));
+        Repeat(Sites.AreUsed ? Plan.CutEvery * 3 : null, Sites.CutOneOff);
         Repeat(Plan.PauseEvery, PauseOne);
         Repeat(Faults.HangEvery, HangOne);
         Repeat(Faults.SlowLinkEvery, SlowDownALink);
@@ -240,6 +246,7 @@ public sealed class NodeRun
         Must(() => _operator.IsDone, "a member is not replaced or promoted for ever");
         Must(HasConverged, "the healed cluster does not converge");
         Must(HasSettled, "the healed cluster does not settle");
+        Sites.MustComeToRest();
         if (World.Failure is null && World.Chance.Chance(1, 2))
             CatchUp();
         if (World.Failure is null)
@@ -257,6 +264,7 @@ public sealed class NodeRun
         new CatchUpPhase(this).Run();
         _faultsEnd = World.Now + Options.ElectionTimeout;
         Must(() => HasSettled() && HasConverged(), "the cluster does not settle after a member has caught up");
+        Sites.MustComeToRest();
     }
 
     internal void Must(Func<bool> condition, string otherwise)

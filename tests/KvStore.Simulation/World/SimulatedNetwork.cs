@@ -28,6 +28,12 @@ public sealed class SimulatedNetwork
     /// <summary>What each member says that it understands.</summary>
     public Func<MemberId, PeerFeatures> Features { get; set; } = static _ => PeerFeatures.All;
 
+    /// <summary>The priority that each member tells.</summary>
+    public Func<MemberId, int> Priorities { get; set; } = static _ => LeaderPriority.Default;
+
+    /// <summary>What the way between two members adds to the delay of each frame.</summary>
+    public Func<MemberId, MemberId, TimeSpan> Distance { get; set; } = static (_, _) => TimeSpan.Zero;
+
     /// <summary>The way out of one process.</summary>
     public IPeerNetwork LinkOf(SimulatedProcess process) => _links[process] = new Link(this, process);
 
@@ -108,7 +114,7 @@ public sealed class SimulatedNetwork
         if (isLate)
             _world.Sometimes("fault: frame late");
         var delay = _world.Between(Faults.DelayMin, isLate ? Faults.LateMax : Faults.DelayMax);
-        var arrival = _world.Now + delay;
+        var arrival = _world.Now + delay + Distance(sender.Member, to);
         var way = (sender.Member, to, channel);
         if (!chance.Chance(Faults.ReorderedPerMille, 1000))
         {
@@ -181,6 +187,8 @@ public sealed class SimulatedNetwork
         public int FrameBytesMax(MemberId member) => network.FrameBytesMax(member);
 
         public PeerFeatures FeaturesOf(MemberId member) => network.Features(member);
+
+        public int PriorityOf(MemberId member) => network.Priorities(member);
 
         public void SetPeer(MemberId member, IReadOnlyList<string> urls)
         {

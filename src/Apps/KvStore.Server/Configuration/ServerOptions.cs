@@ -159,8 +159,14 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> ForceNewClusterFlag = Cluster.Bool("force-new-cluster", "false", "Start a one-member cluster from this member's data and remove all other members. Only for disaster recovery. It acts once, until a start without it.");
     public required MaintenanceSettings Maintenance { get; init; }
 
-    public static readonly ServerFlag<long> MaxLearnersFlag = Cluster.Int("max-learners", "1", "Maximum number of learners in the cluster.");
+    public static readonly ServerFlag<long> MaxLearnersFlag = Cluster.Int("max-learners", "1", "Maximum number of learners in the cluster. Read replicas do not count.");
     public required int LearnersMax { get; init; }
+
+    public static readonly ServerFlag<long> LeaderPriorityFlag = Cluster.Int("leader-priority", "1", "From 0 to 100. The leadership moves to the sound voter with the highest number. With 0, the member leads only if no other can.");
+    public required int LeaderPriority { get; init; }
+
+    public static readonly ServerFlag<string> ZoneFlag = Cluster.Text("zone", "", "The name of this member's site, for kvctl endpoint status and kvctl doctor.");
+    public required string Zone { get; init; }
 
     public static readonly ServerFlag<string> FeatureGatesFlag = Member.Text("feature-gates", "", "Features to turn on or off: name=true,name=false.");
     public FeatureGates Gates { get; } = Settings.Gates;

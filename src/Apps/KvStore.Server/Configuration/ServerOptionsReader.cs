@@ -9,6 +9,10 @@ namespace KvStore.Server;
 internal static class ServerOptionsReader
 {
     private const long DefaultQuotaBytes = 2L * 1024 * 1024 * 1024;
+
+    /// <summary>As the value of a label in Kubernetes.</summary>
+    private const int ZoneLengthMax = 63;
+
     private const ulong ElectionMillisMax = 50_000;
 
     private static readonly TimeSpan DefaultProgressInterval = TimeSpan.FromMinutes(10);
@@ -72,6 +76,12 @@ internal static class ServerOptionsReader
             HeartbeatInterval = heartbeat,
             ElectionTimeout = election,
             LearnersMax = ReadCount(settings, MaxLearnersFlag),
+            LeaderPriority = settings.Get(LeaderPriorityFlag) is >= 0 and <= Primitives.LeaderPriority.Max and var priority
+                ? (int)priority
+                : throw settings.Invalid(LeaderPriorityFlag, $"use 0 to {Primitives.LeaderPriority.Max}"),
+            Zone = settings.Get(ZoneFlag) is { Length: <= ZoneLengthMax } zone && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
+                ? zone
+                : throw settings.Invalid(ZoneFlag, $"use up to {ZoneLengthMax} letters, digits and -_."),
             QuotaBytes = quota == 0 ? DefaultQuotaBytes : quota,
             // No request is smaller than a byte, so 0 and 1 both refuse every request.
             RequestBytesMax = Math.Max(ReadLimit(settings, MaxRequestBytesFlag, RequestSizes.RequestBytesMax), 1),

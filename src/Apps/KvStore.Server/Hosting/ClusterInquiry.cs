@@ -40,17 +40,7 @@ internal static class ClusterInquiry
     {
         var response = new MemberListResponse { Header = new ResponseHeader { ClusterId = status.Cluster.Value, MemberId = status.Self.Value } };
         foreach (var member in status.Members)
-        {
-            response.Members.Add(new Protocol.Etcd.Member
-            {
-                ID = member.Id.Value,
-                Name = member.Name,
-                PeerURLs = { member.PeerUrls },
-                ClientURLs = { member.ClientUrls },
-                IsLearner = member.IsLearner,
-            });
-        }
-
+            response.Members.Add(member.ToMessage());
         return response;
     }
 }

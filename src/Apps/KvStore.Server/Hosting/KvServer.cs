@@ -90,6 +90,7 @@ internal sealed class KvServer : IAsyncDisposable
             TxnOpsMax = options.TxnOperationsMax,
             QuotaBytes = options.QuotaBytes,
             Top = options.Top,
+            Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" } ? null : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
             Events = ServiceLog.Events(logger, TimeProvider.System),
             Refusals = refusals,
             TickInterval = options.HeartbeatInterval,
@@ -209,6 +210,7 @@ internal sealed class KvServer : IAsyncDisposable
         var peers = new ServerPeerCalls(_network);
         var api = _apiOptions with { Audit = _audit?.Trail, ArchiveStatus = _archive is null ? null : _archive.Status };
         _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, api, _auth.Security);
+        NonVoterSetup.Attach(_services.NonVoter, _options, _logger);
         _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
@@ -310,6 +312,7 @@ internal sealed class KvServer : IAsyncDisposable
         Self = self,
         SelfUrls = options.AdvertisePeer,
         LocalAddress = options.Gates.IsEnabled("SetMemberLocalAddr") ? OwnPeerAddress.Of(options.AdvertisePeer) : null,
+        Priority = options.LeaderPriority,
         Seed = Entropy.NextSeed(),
         Tls = TlsSetup.ForPeers(options),
     };
@@ -401,7 +404,7 @@ internal sealed class KvServer : IAsyncDisposable
         _stalls.OnTick(now, _node.Stall);
         _catchUps.OnTick(now, _node.Status.CatchUpReports);
         _corruptLeader!.OnTick();
-        _memory.OnTick(now, _services!, _network!);
+        _memory.OnTick(now, _services!, _network!, _node.Status);
         // As a group, because the thread of a single command may have to wait for the disk.
         if (_gate!.OnTick(now) is { } command)
             _node.TryPropose([new Proposal(RequestId.None, command)]);

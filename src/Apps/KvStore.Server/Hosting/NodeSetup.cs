@@ -132,6 +132,7 @@ internal static class NodeSetup
             Name = options.Name,
             ClientUrls = options.AdvertiseClient,
             PreVote = options.PreVote,
+            Priority = options.LeaderPriority,
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
             CatchUpEntries = options.SnapshotCatchUpEntries,

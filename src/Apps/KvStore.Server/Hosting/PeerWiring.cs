@@ -99,6 +99,8 @@ internal sealed class LatePeerNetwork : IPeerNetwork
 
     public PeerFeatures FeaturesOf(MemberId member) => Volatile.Read(ref _network)?.FeaturesOf(member) ?? PeerFeatures.None;
 
+    public int PriorityOf(MemberId member) => Volatile.Read(ref _network)?.PriorityOf(member) ?? LeaderPriority.Default;
+
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
         lock (_lock)

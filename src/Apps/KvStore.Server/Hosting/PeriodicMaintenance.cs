@@ -25,6 +25,8 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
     public void Start(CancellationToken stopping)
     {
         (_check.OnCorrupt, _check.OnChecked) = (LogCorrupt, LogChecked);
+        _check.OnLearnerDiffers = (learner, difference) => logger.Fail(
+            null, "found a member without a vote that has different data; it stops serving", ("member", learner.ToString()), ("difference", difference.ToString()));
         services.Comparison.OnAligned = LogAligned;
         if (settings.RetainedTime > TimeSpan.Zero)
             Keep("automatic compaction", Compaction(CompactionLog.ByTime(logger, settings.RetainedTime)).RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping));

@@ -30,7 +30,7 @@ internal sealed class ClusterLog(ILogger logger)
         foreach (var alarm in alarms.Except(facts.Alarms.Alarms))
             logger.Warn("alarm disarmed", ("alarm", NameOf(alarm)), ("from", alarm.Member.ToString()));
         foreach (var alarm in facts.Alarms.Alarms.Except(alarms))
-            logger.Warn("alarm raised", ("alarm", NameOf(alarm)), ("from", alarm.Member.ToString()), ("name", facts.Members.Find(alarm.Member)?.Name), ("hint", HintOf(alarm)));
+            logger.Warn("alarm raised", ("alarm", NameOf(alarm)), ("from", alarm.Member.ToString()), ("name", facts.Members.Find(alarm.Member)?.Name), ("hint", HintOf(alarm, facts)));
         _last = facts;
     }
 
@@ -49,6 +49,8 @@ internal sealed class ClusterLog(ILogger logger)
                 LogMember("a member has started and published its name", member, "member-id", "peer-urls");
             if (!was.PeerUrls.SequenceEqual(member.PeerUrls, StringComparer.Ordinal))
                 LogMember("updated member", member, "updated-remote-peer-id", "updated-remote-peer-urls");
+            if (member.IsLearner && was.IsReadReplica != member.IsReadReplica)
+                LogMember(member.IsReadReplica ? "a learner is now a read replica" : "a read replica is now a learner", member, "member-id", "peer-urls");
             if (was.IsLearner && !member.IsLearner)
                 LogMember("promote member", member, "promoted-member-id", "peer-urls");
         }
@@ -62,8 +64,13 @@ internal sealed class ClusterLog(ILogger logger)
 
     private static string NameOf(Alarm alarm) => alarm.Kind.ToString().ToUpperInvariant();
 
-    private static string HintOf(Alarm alarm) => alarm.Kind switch
+    private string HintOf(Alarm alarm, ClusterFacts facts) => alarm.Kind switch
     {
+        AlarmKind.NoSpace when facts.OutOfMemory?.Contains(alarm.Member) == true =>
+            "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit, then run `kvctl alarm disarm`",
+        // The store does not keep the cause.
+        AlarmKind.NoSpace when _last is null =>
+            "the named member's quota or memory was full, so the cluster refuses writes; `kvctl doctor` says what to do",
         AlarmKind.NoSpace => "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
         AlarmKind.Corrupt when alarm.Member.IsNone =>
             "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",

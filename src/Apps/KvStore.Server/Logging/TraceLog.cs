@@ -41,6 +41,12 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Warn("stepped down to follower since quorum is not active", ("term", a));
                 logger.Warn("stepped down: no answer from a majority for one election timeout", ("term", a));
                 break;
+            case TraceKind.LeadershipTransferStarted:
+                logger.Info("leadership transfer starting", ("transferee-member-id", new MemberId(a).ToString()));
+                break;
+            case TraceKind.LeadershipTransferAborted:
+                logger.Warn("leadership transfer failed", ("transferee-member-id", new MemberId(a).ToString()));
+                break;
             case TraceKind.PeerNeedsSnapshot:
                 logger.Info("member is behind the log and needs a snapshot", ("member", new MemberId(a).ToString()), ("next-index", b));
                 break;

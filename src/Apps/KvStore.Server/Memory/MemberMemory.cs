@@ -64,11 +64,11 @@ internal sealed class MemberMemory
         GC.RefreshMemoryLimit();
     }
 
-    public void OnTick(Instant now, EtcdServices services, PeerNetwork peers)
+    public void OnTick(Instant now, EtcdServices services, PeerNetwork peers, NodeStatus status)
     {
         _guard?.OnTick();
         _own.OnTick(now);
-        LimitEntries(peers);
+        LimitEntries(peers, status);
         services.OnTick();
         Clients.SetLimit(_budget.ClientBytes(services.Keys.AllocatedBytes));
         if (now < _spareCallsDue)
@@ -90,10 +90,11 @@ internal sealed class MemberMemory
         NativeHeap.Trim();
     }
 
-    private void LimitEntries(PeerNetwork peers)
+    /// <summary>A member without a vote must not limit the others.</summary>
+    private void LimitEntries(PeerNetwork peers, NodeStatus status)
     {
         var before = (Entries.TxnBytesMax, Entries.DeletionBytesMax);
-        var budgets = peers.MemoryBudgets.ToArray();
+        var budgets = peers.MemoryBudgets.Where(peer => !status.Members.Any(member => member.Id == peer.Member && member.IsLearner)).ToArray();
         _budget.Limit(Entries, budgets.Select(static peer => peer.Bytes));
         if (before == (Entries.TxnBytesMax, Entries.DeletionBytesMax))
             return;

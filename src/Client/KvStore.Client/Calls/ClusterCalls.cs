@@ -37,6 +37,10 @@ public sealed class ClusterCalls : IClusterCalls
         _sender.WriteAsync(OwnService + "Join", request, JoinResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
+    public Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) =>
+        _sender.WriteAsync(OwnService + "SetReplica", request, JoinResponse.Parser, cancellationToken);
+
+    /// <inheritdoc />
     public Task<ProgressResponse> ProgressAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(OwnService + "Progress", new ProgressRequest(), ProgressResponse.Parser, cancellationToken);
 }

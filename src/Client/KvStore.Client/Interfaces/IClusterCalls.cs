@@ -27,6 +27,9 @@ public interface IClusterCalls
     /// </summary>
     Task<JoinResponse> JoinAsync(JoinRequest request, CancellationToken cancellationToken = default);
 
+    /// <summary>Adds a read replica, or changes whether a learner is one. Safe to repeat. etcd does not support this call.</summary>
+    Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+
     /// <summary>Shows how far each member has replicated the log, as the leader sees it. etcd does not support this call.</summary>
     Task<ProgressResponse> ProgressAsync(CancellationToken cancellationToken = default);
 }

@@ -33,6 +33,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private readonly MembershipQueue _changes;
     private readonly RollCalls _rolls;
     private readonly LeadershipTransfer _transfer;
+    private readonly PreferredLeader _preferred;
     private readonly LogRetention _retention;
     private readonly PeerTable _peers;
     private readonly MemberPublisher _publisher;
@@ -44,6 +45,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private HardState? _unwrittenState;
     private (SnapshotMetadata Snapshot, string Path)? _offered;
     private (Term Term, bool Leads) _leadership;
+    private Withdrawal? _withdrawal;
     private Instant _now;
 
     public ConsensusLane(
@@ -68,6 +70,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes = new MembershipQueue(options, raft, _self, this);
         _rolls = new RollCalls(options, raft, _self, _replies);
         _transfer = new LeadershipTransfer(options, raft, _self);
+        _preferred = new PreferredLeader(options, raft, platform.Network, store);
         _retention = new LogRetention(options, raft, _self, store, outboxes.Log);
         _publisher = new MemberPublisher(options, _self);
     }
@@ -216,6 +219,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case NodeRequest.TransferLeadership transfer:
                 OnTransferLeadership(id, transfer.Target);
                 break;
+            case NodeRequest.Withdraw withdraw:
+                _withdrawal = withdraw.Withdrawal;
+                break;
             case NodeRequest.StopRequest:
                 OnStop(id);
                 break;
@@ -314,6 +320,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             ProposeForPeer(message);
         else
             _raft.Step(message);
+        _preferred.OnStepped(message, _now);
     }
 
     /// <summary>
@@ -339,7 +346,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _status.HeartbeatsLate++;
         var passed = now - _now;
         _now = now;
-        _raft.Fitness = _vitals.Fitness;
+        _status.Withdrawal = _raft.Membership.IsLearner(_self) ? _withdrawal : null;
+        _raft.Fitness = _status.Withdrawal is null ? _vitals.Fitness : Fitness.Sick;
+        _raft.TakesNoEntries = _status.Withdrawal is { TakesEntries: false };
         _raft.Tick();
         // If the Apply lane is full, renewals wait as well, so this time is rightly lost.
         if (_probes.Tick(passed) is { Ticks: > 0 } renewable)
@@ -353,6 +362,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         ProposeOwnAttributes();
         _status.OnTick(_raft);
         _status.CatchUps = _catchUps.Tick(now, _status.Peers);
+        _preferred.Tick(now, _status.Peers);
         ReleaseHeld();
     }
 

@@ -13,6 +13,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// <summary>After this many failed transfers, the change itself removes the leader (RAFT-16).</summary>
     private const int HandOversMax = 3;
 
+    private readonly Dictionary<MemberId, int> _startedTicks = [];
     private int _handOvers;
 
     /// <summary>The promotion to propose now, or null. If raft refuses it because an earlier change is not applied, the next call returns it again.</summary>
@@ -25,6 +26,9 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
         foreach (var member in members.Members)
         {
             if (!member.IsLearner || !member.AutoPromote || !member.IsStarted)
+                continue;
+            // A learner that has just applied more than it can hold needs a few ticks to say so.
+            if ((_startedTicks[member.Id] = Math.Min(_startedTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)) < options.ElectionTicks)
                 continue;
             var health = ClusterHealth.Of(raft, self)!;
             var promotion = MembershipQueue.WithReplaced(new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id }, members);

@@ -65,7 +65,7 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
                 continue;
             }
 
-            var result = Propose(next.Request, change);
+            var result = Propose(next.Request, change, members);
             if (result == ProposeResult.InvalidMembershipChange)
                 Refuse(EtcdErrors.Unhealthy);
             else if (result is ProposeResult.Accepted or ProposeResult.Forwarded)
@@ -80,12 +80,16 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
     {
         Propose(members, now);
         if (_waiting.Count == 0 && _promotions.Next(members) is { } promotion)
-            Propose(RequestId.None, promotion);
+            Propose(RequestId.None, promotion, members);
     }
 
-    private ProposeResult Propose(RequestId request, MembershipRequest change)
+    private ProposeResult Propose(RequestId request, MembershipRequest change, MemberTable members)
     {
-        var command = MembershipCodec.Of(request, change, options.LearnersMax);
+        // The table counts all learners, as older releases do. So the limit in the command makes room for the replicas; zero is no limit.
+        var learnersMax = change.IsReadReplica ? 0 : options.LearnersMax;
+        foreach (var member in members.Members)
+            learnersMax += member.IsReadReplica && learnersMax is > 0 and < int.MaxValue ? 1 : 0;
+        var command = MembershipCodec.Of(request, change, learnersMax);
         return raft.ProposeMembership(MembershipCodec.ToRaft(command), command.ToByteArray());
     }
 

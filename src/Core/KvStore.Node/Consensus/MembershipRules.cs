@@ -48,6 +48,8 @@ internal static class MembershipRules
             return EtcdErrors.NotLeader;
         if (members.Find(request.Member) is not { } learner)
             return EtcdErrors.MemberNotFound;
+        if (learner.IsReadReplica)
+            return KvStoreErrors.ReplicaIsNotPromoted;
         // As in etcd, this check comes first. So a voter that is far behind also gets the error "not in sync".
         if (!health.IsCaughtUp(request.Member, options.PromotePercent))
             return EtcdErrors.LearnerNotReady;

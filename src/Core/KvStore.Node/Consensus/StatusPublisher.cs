@@ -23,6 +23,8 @@ internal sealed class StatusPublisher
 
     public bool IsRemoved { get; set; }
 
+    public Withdrawal? Withdrawal { get; set; }
+
     public long ReadsFailed { get; set; }
 
     public long ReadsTimedOut { get; set; }
@@ -87,6 +89,8 @@ internal sealed class StatusPublisher
             IsLeaving = raft.IsLeaving,
             IsStopping = admission.Closed is not null,
             Quarantine = raft.Quarantine,
+            IsReadReplica = raft.Membership.IsLearner(Self) && cluster.Members.Find(Self) is { IsReadReplica: true },
+            Withdrawal = Withdrawal,
             AnswersAlone = admission.Closed is null && AnswersAlone(raft, cluster),
             Counters = new NodeCounters
             {

@@ -63,7 +63,7 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
     public Inflights Inflights { get; } = inflights;
 
-    public PeerStatus Status => new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes) { IsPrompt = IsPrompt };
+    public PeerStatus Status => new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes) { IsPrompt = IsPrompt, Fitness = Fitness };
 
     public bool IsPaused => _isFull || _awaitsDisk || State switch
     {
@@ -221,6 +221,9 @@ public readonly record struct PeerStatus(
 {
     /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
     public bool IsPrompt { get; init; }
+
+    /// <summary>As the peer has reported last.</summary>
+    public Fitness Fitness { get; init; }
 }
 
 /// <summary>How a leader sends to one peer.</summary>

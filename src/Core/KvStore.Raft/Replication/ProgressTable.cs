@@ -69,10 +69,12 @@ internal sealed class ProgressTable(RaftOptions options)
         return Reached(progress => (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Fitness <= worst) ? 1UL : 0UL) > 0;
     }
 
-    /// <summary>The best of the other working voters: a prompt one, then a fit one, then the one with the longest log. Null if there is none.</summary>
-    public Progress? Successor()
+    /// <summary>The best of the other working voters: a prompt one, then a fit one, then by priority, then by its log. Null if there is none.</summary>
+    public Progress? Successor(LogIndex committed)
     {
-        static (bool, bool, ulong) Rank(Progress peer) => (peer.IsPrompt, peer.Fitness == Fitness.Fit, peer.Match.Value);
+        // Proposals would wait while a preferred member catches up.
+        int Priority(Progress peer) => Math.Min(options.PriorityOf(peer.Member), peer.Next > committed ? LeaderPriority.Max : LeaderPriority.Default);
+        (bool, bool, int, ulong) Rank(Progress peer) => (peer.IsPrompt, peer.Fitness == Fitness.Fit, Priority(peer), peer.Match.Value);
         Progress? best = null;
         foreach (var peer in _all)
         {

@@ -19,17 +19,19 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     public Fitness FitnessOfOthers { get; private set; }
 
     /// <summary>
-    /// RAFT-20. The first two causes end without further entries, as soon as the disk and the state machine catch up. The third may not:
+    /// RAFT-20. A backlog and a slow disk end without further entries. Too many uncommitted entries may not:
     /// a new leader commits nothing before its whole log is stored here.
     /// </summary>
     private bool IsFull =>
-        core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
+        core.TakesNoEntries || core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
         || (core.Log.UncommittedBytes > core.Options.UncommittedBytesMax && !_mayExceed);
 
     public void Tick()
     {
-        // Half a timeout is enough for a fit member to be first.
-        var hasRunOut = core.TickElectionTimer(ticksIfSlow: core.Options.ElectionTicksMin / 2);
+        // Half a timeout is enough for a fit or preferred member to be first.
+        var delay = core.Options.ElectionTicksMin / 2;
+        var isLastResort = core.Options.PriorityOf(core.Self) == LeaderPriority.LastResort;
+        var hasRunOut = core.TickElectionTimer(ticksIfSlow: delay) && (!isLastResort || core.ElectionElapsed >= core.ElectionTimeout + delay);
         var hasGivenWay = core.ElectionElapsed >= core.ElectionTimeout && core.TryAnswerLate();
         if (hasRunOut && !hasGivenWay && core.MayCampaign)
             core.StartElection(force: false);

@@ -58,7 +58,7 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public (ulong Sent, ulong Answered) Rounds => (_reads.LatestRound, _peers.QuorumRound(_reads.LatestRound));
 
-    public Progress? Successor => _peers.Successor();
+    public Progress? Successor => _peers.Successor(core.Log.Committed);
 
     private bool HasCommittedInTerm => core.Log.TermAt(core.Log.Committed) == core.Term;
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using KvStore.Mvcc;
 using KvStore.Primitives;
 using KvStore.Protocol;
@@ -18,10 +19,13 @@ internal sealed class AlarmApplier
 
     public AlarmTable Table { get; private set; }
 
+    /// <summary>The members whose last alarm was raised because of their memory. Only for the log, and not stored.</summary>
+    public ImmutableHashSet<MemberId> OutOfMemory { get; private set; } = [];
+
     /// <summary>The response lists the affected alarms. Clearing an alarm that is not active affects none.</summary>
     public EtcdError? Apply(ReadOnlySpan<byte> request, ByteWriter body)
     {
-        if (!TryRead(request, out var action, out var alarm))
+        if (!TryRead(request, out var action, out var alarm, out var isOfMemory))
             return EtcdErrors.MalformedRequest;
         switch (action)
         {
@@ -29,6 +33,8 @@ internal sealed class AlarmApplier
                 List(alarm.Kind, body);
                 return null;
             case (int)AlarmRequest.Types.AlarmAction.Activate:
+                if (!Table.Contains(alarm))
+                    OutOfMemory = isOfMemory ? OutOfMemory.Add(alarm.Member) : OutOfMemory.Remove(alarm.Member);
                 Raise(alarm, body);
                 return null;
             case (int)AlarmRequest.Types.AlarmAction.Deactivate:
@@ -86,11 +92,11 @@ internal sealed class AlarmApplier
         LengthPrefix.End(body, start);
     }
 
-    private static bool TryRead(ReadOnlySpan<byte> request, out int action, out Alarm alarm)
+    private static bool TryRead(ReadOnlySpan<byte> request, out int action, out Alarm alarm, out bool isOfMemory)
     {
         ulong actionNumber = 0, member = 0, kind = 0;
         action = 0;
-        alarm = default;
+        (alarm, isOfMemory) = (default, false);
         while (!request.IsEmpty)
         {
             if (!Wire.TryReadField(ref request, out var field, out var type, out var number, out _))
@@ -100,6 +106,7 @@ internal sealed class AlarmApplier
                 case (1, Wire.WireType.Varint): actionNumber = number; break;
                 case (2, Wire.WireType.Varint): member = number; break;
                 case (3, Wire.WireType.Varint): kind = number; break;
+                case (AlarmRequest.IsOfMemoryFieldNumber, Wire.WireType.Varint): isOfMemory = number != 0; break;
                 default: break;
             }
         }

@@ -27,6 +27,9 @@ public sealed record Member
 
     public bool IsLearner { get; init; }
 
+    /// <summary>True for a learner that serves every call, and that is not promoted.</summary>
+    public bool IsReadReplica { get; init; }
+
     /// <summary>The stage of the member in a joint membership.</summary>
     public MemberStage Stage { get; init; }
 
@@ -45,6 +48,7 @@ public sealed record Member
         PeerUrls = [.. record.PeerUrls],
         ClientUrls = [.. record.ClientUrls],
         IsLearner = record.IsLearner,
+        IsReadReplica = record.IsReadReplica,
         Stage = (MemberStage)record.Stage,
         AutoPromote = record.AutoPromote,
         Replaces = new MemberId(record.Replaces),
@@ -57,6 +61,7 @@ public sealed record Member
         PeerUrls = { PeerUrls },
         ClientUrls = { ClientUrls },
         IsLearner = IsLearner,
+        IsReadReplica = IsReadReplica,
         Stage = (MemberRecord.Types.Stage)Stage,
         AutoPromote = AutoPromote,
         Replaces = Replaces.Value,
@@ -70,6 +75,7 @@ public sealed record Member
         PeerURLs = { PeerUrls },
         ClientURLs = { ClientUrls },
         IsLearner = IsLearner,
+        IsReadReplica = IsReadReplica,
     };
 }
 

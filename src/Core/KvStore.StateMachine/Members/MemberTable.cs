@@ -180,13 +180,16 @@ public sealed class MemberTable
                 _members[id] = Member.Of(step.Member) with { IsLearner = true, Stage = MemberStage.Settled };
                 break;
             case MembershipStep.Types.Kind.Promote:
-                _members[id] = _members[id] with { IsLearner = false, Stage = joint ? MemberStage.Joining : MemberStage.Settled };
+                _members[id] = _members[id] with { IsLearner = false, IsReadReplica = false, Stage = joint ? MemberStage.Joining : MemberStage.Settled };
                 break;
             case MembershipStep.Types.Kind.Update:
                 _members[id] = _members[id] with { PeerUrls = [.. step.Member.PeerUrls] };
                 break;
             case MembershipStep.Types.Kind.Adopt:
-                _members[id] = _members[id] with { AutoPromote = step.Member.AutoPromote, Replaces = new MemberId(step.Member.Replaces) };
+                _members[id] = _members[id] with
+                {
+                    AutoPromote = step.Member.AutoPromote, Replaces = new MemberId(step.Member.Replaces), IsReadReplica = step.Member.IsReadReplica,
+                };
                 break;
             default:
                 if (joint && !_members[id].IsLearner)

@@ -32,6 +32,7 @@ internal static class AuditedMethods
         new("/etcdserverpb.Cluster/MemberPromote", Always, MemberPromoteRequest.Parser),
         new("/etcdserverpb.Cluster/MemberList", Never),
         new("/kvstore.membership.Membership/Join", Always, JoinRequest.Parser),
+        new("/kvstore.membership.Membership/SetReplica", Always, SetReplicaRequest.Parser),
         new("/kvstore.membership.Membership/Progress", Never),
 
         new("/etcdserverpb.Maintenance/Alarm", ChangedAlarm, AlarmRequest.Parser),

@@ -70,6 +70,7 @@ internal static class AuditedRequests
         MemberUpdateRequest update => line.Id(TargetMember, update.ID).Urls(update.PeerURLs),
         MemberPromoteRequest promote => line.Id(TargetMember, promote.ID),
         JoinRequest join => line.Urls(join.PeerUrls).Id("replaces", join.Replaces),
+        SetReplicaRequest replica => line.Urls(replica.PeerUrls).Id(TargetMember, replica.MemberId).Flag("read_replica", replica.IsReadReplica),
         MembershipCommand change => line.Steps(change),
 
         AlarmRequest alarm => line.Text(Action, Word(alarm.Action)).Text("alarm", Word(alarm.Alarm)).Id(TargetMember, alarm.MemberID),

@@ -15,14 +15,16 @@ public sealed class PeerCalls
     private readonly StateAnswers _hashes;
     private readonly PromotionCalls _promotion;
     private readonly ClusterProgress _progress;
+    private readonly NonVoterGuard _guard;
 
-    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, StateAnswers hashes, PromotionCalls promotion, ClusterProgress progress)
+    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, StateAnswers hashes, PromotionCalls promotion, ClusterProgress progress, NonVoterGuard guard)
     {
         _leader = leader;
         _leases = leases;
         _hashes = hashes;
         _promotion = promotion;
         _progress = progress;
+        _guard = guard;
     }
 
     /// <summary>The names of the calls that this type answers.</summary>
@@ -30,7 +32,7 @@ public sealed class PeerCalls
     [
         LeaderLeases.KeepAliveMethod, LeaderLeases.KeepAlivesMethod, LeaderLeases.TimeToLiveMethod, PromotionCalls.Method,
         ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod,
-        StateAnswers.KeysMethod, StateAnswers.StateMethod, StateAnswers.RecordsMethod,
+        StateAnswers.KeysMethod, StateAnswers.StateMethod, StateAnswers.RecordsMethod, NonVoterGuard.DiffersMethod,
     ];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
@@ -45,6 +47,7 @@ public sealed class PeerCalls
             ClusterProgress.Method => await _leader.AnswerAsync(() => _progress.AnswerAsync(request)).ConfigureAwait(false),
             StateAnswers.KeysMethod or StateAnswers.StateMethod or StateAnswers.RecordsMethod =>
                 await _hashes.AnswerAsync(method, request, cancellationToken).ConfigureAwait(false),
+            NonVoterGuard.DiffersMethod => _guard.AnswerDiffers(),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
         };

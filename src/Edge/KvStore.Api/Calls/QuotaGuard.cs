@@ -8,7 +8,7 @@ namespace KvStore.Api;
 
 /// <summary>
 /// Refuses writes that no longer fit into the quota or into memory, and raises the NOSPACE alarm, with which the state machine refuses other writes (M18).
-/// Requests that need no space always pass, including deletions and compactions.
+/// Requests that need no space always pass, including deletions and compactions. A member without a vote raises no alarm: see <see cref="NonVoterGuard"/>.
 /// </summary>
 internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions options)
 {
@@ -26,7 +26,7 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     /// <summary>Raises the alarm if the keys do not fit, because other members may have more memory and go on writing. One thread.</summary>
     public void OnTick()
     {
-        var isFull = Keys.IsFull;
+        var isFull = Keys.IsFull && node.Status.IsVoter;
         if (isFull != _wasFull)
             options.Events.OnKeysFull?.Invoke(isFull, Keys.UsedBytes);
         _wasFull = isFull;
@@ -41,12 +41,13 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     public async Task<EtcdError> RefuseAsync()
     {
         var self = node.Status.Self.Value;
-        if (IsRaised)
+        if (IsRaised || !node.Status.IsVoter)
             return EtcdErrors.NoSpace;
         var request = new ByteWriter(16);
         request.WriteInt64Field(AlarmRequest.ActionFieldNumber, (long)AlarmRequest.Types.AlarmAction.Activate);
         request.WriteInt64Field(AlarmRequest.MemberIDFieldNumber, (long)self);
         request.WriteInt64Field(AlarmRequest.AlarmFieldNumber, (long)AlarmType.Nospace);
+        request.WriteInt64Field(AlarmRequest.IsOfMemoryFieldNumber, Keys.IsFull ? 1 : 0);
         // If this proposal fails, the next refusal repeats it.
         await calls.ProposeForNobodyAsync(call: null, CommandKind.Alarm, request.WrittenSpan).ConfigureAwait(false);
         return EtcdErrors.NoSpace;

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Platform;
 using KvStore.Primitives;
 using KvStore.Protocol;
 using KvStore.Protocol.Memberships;
@@ -11,9 +12,10 @@ namespace KvStore.Api;
 
 /// <summary>
 /// The Membership service, which etcd does not have (ADR 0015). It adds learners that the leader promotes automatically, also to replace a
-/// voter, and reports their progress. Like changes in the Cluster service, it needs the root role.
+/// voter, and read replicas, and reports their progress. Like changes in the Cluster service, it needs the root role.
 /// </summary>
-internal sealed class MembershipService(IKvNode node, NodeCalls calls, MembershipProposals proposals, ClusterProgress progress, ResponseHeaders headers)
+internal sealed class MembershipService(
+    IKvNode node, NodeCalls calls, IPeerCalls peers, MembershipProposals proposals, ClusterProgress progress, ResponseHeaders headers)
     : MembershipBase
 {
     public override async Task<JoinResponse> Join(JoinRequest request, ServerCallContext context)
@@ -36,6 +38,33 @@ internal sealed class MembershipService(IKvNode node, NodeCalls calls, Membershi
         return Response(Owner(urls) ?? throw EtcdErrors.MemberNotFound.ToException());
     }
 
+    public override async Task<JoinResponse> SetReplica(SetReplicaRequest request, ServerCallContext context)
+    {
+        IReadOnlyList<string>? urls = null;
+        if (request.MemberId == 0 && !PeerUrls.TryRead(request.PeerUrls, out urls))
+            throw EtcdErrors.MemberBadUrls.ToException();
+        var call = GrpcCall.Of(context);
+        (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
+        (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
+        Member? Find() => urls is null ? node.Status.Members.FirstOrDefault(info => info.Id.Value == request.MemberId) : Owner(MemberIdentity.Ordered(urls));
+        var known = Find();
+        if (known is null && (urls is null || !request.IsReadReplica))
+            throw EtcdErrors.MemberNotFound.ToException();
+        if (known?.IsReadReplica == request.IsReadReplica)
+            return Response(known);
+        if (known is { IsLearner: false })
+            throw (urls is null ? KvStoreErrors.OnlyLearnersAreReplicas : EtcdErrors.PeerUrlExists).ToException();
+
+        if (request.IsReadReplica)
+            RefusalOfOlderMembers().ThrowIfRefused();
+        var change = known is null
+            ? new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = PeerUrls.NewMemberId(urls!), PeerUrls = urls! }
+            : new MembershipRequest { Kind = MembershipRequestKind.Adopt, Member = known.Id };
+        (await proposals.ProposeAsync(call, change with { IsReadReplica = request.IsReadReplica }).ConfigureAwait(false)).OrThrow();
+        (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
+        return Response(Find() ?? throw EtcdErrors.MemberNotFound.ToException());
+    }
+
     public override async Task<ProgressResponse> Progress(ProgressRequest request, ServerCallContext context)
     {
         (await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
@@ -47,8 +76,20 @@ internal sealed class MembershipService(IKvNode node, NodeCalls calls, Membershi
     private Member? Owner(IReadOnlyList<string> urls) =>
         node.Status.Members.FirstOrDefault(info => info.PeerUrls.SequenceEqual(urls, StringComparer.Ordinal));
 
+    /// <summary>An older leader would promote a replica. Other replicas never lead, so one that has not started holds nothing up.</summary>
+    private EtcdError? RefusalOfOlderMembers()
+    {
+        var status = node.Status;
+        var older = status.Members.Where(member => member.Id != status.Self && !member.IsReadReplica && !peers.FeaturesOf(member.Id).HasFlag(PeerFeatures.ReadReplicas))
+            .Select(static member => member.IsStarted ? member.Name : member.Id.ToString()).Order(StringComparer.Ordinal).ToList();
+        return older.Count == 0 ? null : new EtcdError(
+            GrpcCode.FailedPrecondition, $"kvstore: these members do not know read replicas, or have not connected: {string.Join(", ", older)}; upgrade or start them first");
+    }
+
     private static EtcdError? Refusal(Member? owner, JoinRequest request)
     {
+        if (owner is { IsReadReplica: true })
+            return KvStoreErrors.ReplicaIsNotPromoted;
         if (owner is null || owner.IsLearner)
             return null;
         if (request.Replaces == 0)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvStore.Node;
 using KvStore.Primitives;
 
@@ -10,7 +11,12 @@ namespace KvStore.Api;
 /// </summary>
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
 {
+    // The search for the record is made once for each learner. Both checks use this.
+    private readonly ConcurrentDictionary<MemberId, bool> _told = [];
     private Revision _checkedCompaction;
+
+    /// <summary>Called for a member without a vote that differs. It withdraws, and no alarm is raised.</summary>
+    public Action<MemberId, Difference>? OnLearnerDiffers { get; set; }
 
     /// <summary>Called for each member that an alarm is raised for; with none if members differ and no majority agrees.</summary>
     public Action<MemberId, Difference>? OnCorrupt { get; set; }
@@ -23,7 +29,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     {
         var verdict = await comparison.CompareKeysAsync(Revision.Zero, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        return verdict?.Corrupt.Any(member => member.IsNone || member == node.Status.Self) == true
+        return verdict?.Corrupt.Any(member => (member.IsNone && (verdict.DoVotersDiffer || node.Status.IsLearner)) || member == node.Status.Self) == true
             ? await comparison.FindAsync(verdict, node.Status.Self, stopping).ConfigureAwait(false)
             : null;
     }
@@ -64,15 +70,21 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         if (atCompaction && verdict is { Corrupt: not [{ IsNone: true }] } && (compared > 0 || others == 0))
             _checkedCompaction = verdict.Revision;
         // The alarms come first, because the search for the records takes time.
-        var raised = new List<MemberId>();
+        var (raised, told) = (new List<MemberId>(), new List<MemberId>());
         foreach (var corrupt in verdict?.Corrupt ?? [])
         {
-            if (!node.Applied.IsNamedCorrupt(corrupt) && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
+            if (corrupt.IsNone && !verdict!.DoVotersDiffer)
+                continue;
+            if (comparison.CanWithdraw(corrupt))
+                told.AddRange(await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false) && _told.TryAdd(corrupt, true) ? [corrupt] : []);
+            else if (!node.Applied.IsNamedCorrupt(corrupt) && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
                 raised.Add(corrupt);
         }
 
         foreach (var corrupt in raised)
             OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));
+        foreach (var learner in told)
+            OnLearnerDiffers?.Invoke(learner, await comparison.FindAsync(verdict!, learner, stopping).ConfigureAwait(false));
         OnChecked?.Invoke(new CorruptionCheckRun(atCompaction, verdict?.Revision ?? Revision.Zero, compared, Math.Max(others - compared, 0), time.GetElapsedTime(started)));
     }
 

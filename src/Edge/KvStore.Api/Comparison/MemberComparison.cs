@@ -113,6 +113,14 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         Action = isRaised ? AlarmRequest.Types.AlarmAction.Activate : AlarmRequest.Types.AlarmAction.Deactivate, MemberID = corrupt.Value, Alarm = AlarmType.Corrupt,
     });
 
+    /// <summary>Tells a member without a vote that its data differs. False if that failed.</summary>
+    internal async Task<bool> TellAsync(MemberId learner, CancellationToken stopping) =>
+        await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, Patience, stopping).ConfigureAwait(false) is not null;
+
+    /// <summary>An older learner would go on serving other data, so only the alarm can stop it.</summary>
+    internal bool CanWithdraw(MemberId member) =>
+        node.Status.Members.Any(known => known.Id == member && known.IsLearner) && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
+
     /// <summary>All members have the same users, so their pages have the same names.</summary>
     private async Task<bool> AlignAsync(Verdict verdict, CancellationToken stopping)
     {

@@ -38,6 +38,9 @@ public sealed class Verdict
     /// <summary>The members that differ from the majority. If members differ and no majority agrees, this is member 0.</summary>
     public MemberId[] Corrupt => Groups.Count == 1 ? [] : Majority is null ? [MemberId.None] : [.. States.Keys.Except(Majority)];
 
+    /// <summary>False if only members without a vote differ. That is no reason to stop a voter, with or without a majority.</summary>
+    public bool DoVotersDiffer => Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
+
     public IEnumerable<MemberId> Copies => States.Keys.Where(member => States[member].Copied);
 
     public bool HasAllVoters { get; }

@@ -94,7 +94,7 @@ public sealed class HealthEndpoint
         // This read would wait for the stalled lane until its time limit.
         "linearizable_read" when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall => stall.Text,
         "data_corruption" => _node.Applied.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null,
-        "non_learner" => _node.Status.IsLearner ? "not supported for learner" : null,
+        "non_learner" => _node.Status.IsPlainLearner ? "not supported for learner" : null,
         "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
         _ => await _store.ReadAsync().ConfigureAwait(false),
     };

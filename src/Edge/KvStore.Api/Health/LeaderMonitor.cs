@@ -99,7 +99,8 @@ public sealed class LeaderMonitor : IDisposable
 
     private void Look()
     {
-        _misses = _node.Status.HasLeader ? 0 : _misses + 1;
+        // A member that has withdrawn may get no more entries, so its streams would fall silent.
+        _misses = _node.Status is { HasLeader: true, Withdrawal: null } ? 0 : _misses + 1;
         if (_misses >= MissesMax || Hangs)
             Interlocked.Exchange(ref _lost, new CancellationTokenSource()).Cancel();
         if (_misses >= MissesMax || IsLeftBehind)

@@ -52,11 +52,11 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         return read.Answer;
     }
 
-    /// <summary>A learner has no vote, so it answers only serializable reads, from its own data.</summary>
+    /// <summary>As in etcd, a plain learner answers only serializable reads, from its own data.</summary>
     public ValueTask<Reply> ConfirmAsync(GrpcCall call) => node.Status switch
     {
         { AnswersAlone: true } => new(default(Reply)),
-        { IsLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
+        { IsPlainLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
         _ => calls.AskAsync(call, NodeRequest.ReadIndex),
     };
 

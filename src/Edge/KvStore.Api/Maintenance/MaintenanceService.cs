@@ -36,6 +36,8 @@ internal sealed class MaintenanceService(
             RaftTerm = status.Term.Value,
             RaftAppliedIndex = status.AppliedIndex.Value,
             IsLearner = status.IsLearner,
+            IsReadReplica = status.IsReadReplica,
+            Placement = options.Placement,
             StorageVersion = options.StorageVersion,
             DowngradeInfo = new DowngradeInfo { Enabled = status.DowngradeTarget.Length > 0, TargetVersion = status.DowngradeTarget },
             Archive = options.ArchiveStatus?.Invoke(),
@@ -44,8 +46,8 @@ internal sealed class MaintenanceService(
         if (!status.HasLeader)
             response.Errors.Add(EtcdErrors.NoLeader.Text);
         if (obstacles.Current is { } obstacle)
-            response.Errors.Add(KvStoreErrors.StalledPrefix + obstacle);
-        if (quota.Keys.IsFull)
+            response.Errors.Add((status.Withdrawal is null ? KvStoreErrors.StalledPrefix : KvStoreErrors.WithdrawnPrefix) + obstacle);
+        if (quota.Keys.IsFull && !status.IsLearner)
             response.Errors.Add(KvStoreErrors.KeysBeyondMemory);
         // The format of Go's AlarmMember: a member ID of 0 is left out, and the text ends with a space.
         response.Errors.Add(node.Applied.Alarms.Select(alarm => $"{(alarm.Member.Value == 0 ? "" : $"memberID:{alarm.Member.Value} ")}alarm:{AlarmNames.Of(alarm.Kind)} "));

@@ -9,7 +9,7 @@ namespace KvStore.Node;
 /// raft. Nothing of it is used before that (D11).
 /// </summary>
 internal sealed class SnapshotReceiver(
-    NodeOptions options, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace) : IDisposable
+    NodeOptions options, SnapshotRoom room, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace) : IDisposable
 {
     private readonly SortedDictionary<string, IOrderedStore> _offered = new(StringComparer.Ordinal);
     private IncomingSnapshot? _incoming;
@@ -40,6 +40,7 @@ internal sealed class SnapshotReceiver(
         {
             // The member's own data is old but correct, so it stays. The leader tries again later, when there may be enough space.
             Abandon("not enough disk space");
+            room.OnFull(now);
             Refuse(from, part.Id, CatchUpProblem.MemberDiskFull);
         }
     }
@@ -96,6 +97,12 @@ internal sealed class SnapshotReceiver(
         }
 
         Abandon("replaced by a later snapshot");
+        if (!room.TryBegin(manifest, now))
+        {
+            Refuse(from, manifest.Id, CatchUpProblem.MemberDiskFull);
+            return;
+        }
+
         var (path, store) = catalog.BeginStore();
         _incoming = new IncomingSnapshot(from, manifest, path, store) { LastProgress = now };
         RepairFrom(from)?.Stage = RepairStage.Receiving;

@@ -11,8 +11,11 @@ namespace KvStore.Node;
 internal sealed class SnapshotSender(
     NodeOptions options, MemberId self, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace, ulong firstId)
 {
+    /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
+    private const int FullsMax = 6;
+
     private readonly List<(MemberId To, Term Term)> _waiting = [];
-    private readonly SortedDictionary<MemberId, Instant> _notBefore = [];
+    private readonly SortedDictionary<MemberId, (Instant Due, int Fulls)> _notBefore = [];
     private readonly List<OutgoingSnapshot> _active = [];
     private ulong _id = firstId;
 
@@ -81,7 +84,7 @@ internal sealed class SnapshotSender(
         for (var i = 0; i < _waiting.Count && _active.Count < options.SnapshotSendsMax;)
         {
             var (to, term) = _waiting[i];
-            if (_notBefore.TryGetValue(to, out var due) && now < due)
+            if (_notBefore.TryGetValue(to, out var due) && now < due.Due)
             {
                 i++;
                 continue;
@@ -117,10 +120,12 @@ internal sealed class SnapshotSender(
 
     private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now)
     {
+        // Each attempt costs a copy of the store, and a disk that was full several times will hardly be emptied soon.
+        var fulls = failure == CatchUpProblem.MemberDiskFull ? Math.Min(_notBefore.GetValueOrDefault(to).Fulls + 1, FullsMax) : 0;
         if (failure == CatchUpProblem.None)
             _notBefore.Remove(to);
         else
-            _notBefore[to] = now + options.SnapshotRetryInterval;
+            _notBefore[to] = (now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))), fulls);
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }

@@ -1,0 +1,74 @@
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Raft;
+
+namespace KvStore.Node;
+
+/// <summary>
+/// Hands the leadership to the sound voter with the highest priority, if that is above this member's (ADR 0071). Each change of the leader holds
+/// writes for a moment and extends all leases, so it is slow to act. Owned by the Consensus lane, which calls it in each tick, in every role.
+/// </summary>
+internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerNetwork network, PublishedStore store)
+{
+    /// <summary>For so many election timeouts without a break, the successor must have been sound.</summary>
+    private const int SoundTimeouts = 10;
+
+    /// <summary>The pause after a failed transfer doubles so often: to about ten minutes.</summary>
+    private const int DoublingsMax = 6;
+
+    private (MemberId Member, Instant Since) _candidate;
+
+    // The candidate must have what was committed at least half an election timeout ago.
+    private (LogIndex Due, LogIndex Next, Instant At) _committed;
+
+    // The last two transfers that this member has seen, whoever made them.
+    private (Term Term, Instant At) _transfer;
+    private Instant? _transferBefore;
+    private int _attempts;
+
+    /// <summary>Call this after raft has handled the message. The successor sees a transfer as the order to stand, and the other voters as a forced election.</summary>
+    public void OnStepped(in RaftMessage message, Instant now)
+    {
+        var term = message.Kind == RaftMessageKind.TimeoutNow ? message.Term.Next : message.Force ? message.Term : Term.Zero;
+        if (term == raft.Term && term != _transfer.Term)
+            (_transferBefore, _transfer) = (_transfer.Term == Term.Zero ? null : _transfer.At, (term, now));
+    }
+
+    public void Tick(Instant now, IReadOnlyList<PeerStatus> peers)
+    {
+        if (now >= _committed.At)
+            _committed = (_committed.Next, raft.CommitIndex, now + (options.ElectionTimeout / 2));
+        if (raft.Role != RaftRole.Leader)
+            _attempts = 0;
+        var best = raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint ? Best(peers) : MemberId.None;
+        if (best != _candidate.Member)
+            _candidate = (best, now);
+        var patience = options.ElectionTimeout * (SoundTimeouts << Math.Min(_attempts, DoublingsMax));
+        if (!best.IsNone && now - _candidate.Since >= patience && !IsHeld(now) && raft.TransferLeadership(best))
+            _attempts++;
+    }
+
+    /// <summary>
+    /// The first cause lets `move-leader` hold. The second one stops a link that flaps: its leaders come by election, and each would hand over again.
+    /// </summary>
+    private bool IsHeld(Instant now) =>
+        (_transfer.Term == raft.Term && now - _transfer.At < options.TransferHold) || (_transferBefore is { } before && now - before < 2 * options.TransferHold);
+
+    /// <summary>Among equals the present candidate stays, so that its time counts.</summary>
+    private MemberId Best(IReadOnlyList<PeerStatus> peers)
+    {
+        var (best, highest) = (MemberId.None, options.Priority);
+        foreach (var peer in peers)
+        {
+            var priority = network.PriorityOf(peer.Member);
+            if (peer.Member != raft.Leader && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member)) && IsSound(peer))
+                (best, highest) = (peer.Member, priority);
+        }
+
+        return best;
+    }
+
+    /// <summary>A member that the alarm CORRUPT names would hand the leadership back.</summary>
+    private bool IsSound(in PeerStatus peer) => peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
+        && peer.Match >= _committed.Due && !store.Applied.IsNamedCorrupt(peer.Member);
+}

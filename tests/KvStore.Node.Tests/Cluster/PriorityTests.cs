@@ -1,0 +1,125 @@
+using KvStore.Primitives;
+
+namespace KvStore.Node.Tests;
+
+/// <summary>The leadership moves to the highest priority, slowly, and priority never keeps a member from leading (RAFT-22).</summary>
+public sealed class PriorityTests
+{
+    private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void Leadership_MovesToTheHighestPriority_InOneStep(ulong seed)
+    {
+        var cluster = Found(seed, 1, 5, 9, 1, 1);
+        cluster.Run(15 * _second);
+        cluster.Leader().Name.Should().Be("m2");
+        cluster.Run(700 * _second);
+        (cluster.Leader().Name, Transfers(cluster) <= 1).Should().Be(("m2", true));
+    }
+
+    [Fact]
+    public void MoveLeader_HoldsForFiveMinutes()
+    {
+        var cluster = LedByTheFirst(2, 1, 1);
+        var (preferred, other) = (cluster.Members[0], cluster.Members[1]);
+        cluster.AwaitOk(preferred, preferred.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+        // A member's clock may be 2 % wrong.
+        cluster.Run(290 * _second);
+        cluster.Leader().Name.Should().Be(other.Name);
+        cluster.Run(20 * _second);
+        cluster.Leader().Name.Should().Be(preferred.Name);
+    }
+
+    [Fact]
+    public void LinkThatFlaps_CausesTwoTransfersInTenMinutes()
+    {
+        var cluster = LedByTheFirst(2, 1, 1);
+        var before = Transfers(cluster);
+        for (var round = 0; round < 30; round++)
+        {
+            cluster.Isolate(cluster.Members[0]);
+            cluster.Run(4 * _second);
+            cluster.Network.Heal();
+            cluster.Run(16 * _second);
+        }
+
+        (Transfers(cluster) - before).Should().Be(2);
+        cluster.Run(600 * _second);
+        cluster.Leader().Name.Should().Be("m0");
+    }
+
+    [Fact]
+    public void PreferredMember_ThatIsOftenAway_GetsNoLeadership()
+    {
+        var cluster = LedByTheFirst(2, 1, 1);
+        var before = Transfers(cluster);
+        for (var round = 0; round < 20; round++)
+        {
+            cluster.Isolate(cluster.Members[0]);
+            cluster.Run(3 * _second);
+            cluster.Network.Heal();
+            cluster.Run(8 * _second);
+        }
+
+        Transfers(cluster).Should().Be(before);
+    }
+
+    /// <summary>It alone has the last committed entry, so no other can win.</summary>
+    [Fact]
+    public void LastResort_LeadsIfNoOtherCan_AndThenHandsOver()
+    {
+        var cluster = LedByTheFirst(2, 1, 0);
+        var (first, second, last) = (cluster.Members[0], cluster.Members[1], cluster.Members[2]);
+        second.Kill();
+        cluster.AwaitOk(first, first.Put("k", "committed"));
+        first.Kill();
+        cluster.Run(_second / 10);
+        second.Start();
+        cluster.Leader().Name.Should().Be(last.Name);
+        cluster.Run(15 * _second);
+        (cluster.Leader().Name, second.Get("k")).Should().Be((second.Name, "committed"));
+    }
+
+    [Theory]
+    [InlineData(2, 1, 0)]
+    [InlineData(2, 0, 1)]
+    public void LastResort_LetsAnotherMemberStandFirst(params int[] priorities)
+    {
+        var cluster = LedByTheFirst(priorities);
+        cluster.Members[0].Process.Pause(60 * _second);
+        cluster.Run(3 * _second);
+        cluster.Members.Skip(1).Select(static member => member.Status.IsLeader).Should().Equal(priorities.Skip(1).Select(static priority => priority == 1));
+    }
+
+    [Theory]
+    [InlineData(3, 2, 1)]
+    [InlineData(3, 1, 2)]
+    public void LeaderThatStops_HandsOverToTheNextPriority(params int[] priorities)
+    {
+        var cluster = LedByTheFirst(priorities);
+        cluster.AwaitOk(cluster.Members[0], cluster.Members[0].Call(static (node, id) => node.TryAsk(id, NodeRequest.Stop)));
+        cluster.Members[0].Kill();
+        cluster.Leader().Should().BeSameAs(cluster.Members[Array.IndexOf(priorities, 2)]);
+    }
+
+    private static int Transfers(TestCluster cluster) => cluster.Members.Sum(static member => member.Traced.Count(static traced => traced.Kind == TraceKind.LeadershipTransferStarted));
+
+    /// <summary>After so long that no member remembers a transfer.</summary>
+    private static TestCluster LedByTheFirst(params int[] priorities)
+    {
+        var cluster = Found(seed: 4, priorities);
+        cluster.Run(620 * _second);
+        cluster.Leader().Name.Should().Be("m0");
+        return cluster;
+    }
+
+    private static TestCluster Found(ulong seed, params int[] priorities)
+    {
+        var cluster = TestCluster.Found(priorities.Length, seed, options => options with { Priority = priorities[options.Name[1] - '0'] });
+        cluster.Network.Priorities = id => priorities[cluster.Members.Single(member => member.Id == id).Name[1] - '0'];
+        return cluster;
+    }
+}
