@@ -39,6 +39,7 @@ usage() {
                                 `bench limits` shows what a tenant that runs into its limit costs the others;
                                 `bench breakdown` shows where the time of a put and of a range goes; `bench client` compares the .NET clients
                                 `bench archive` measures what the archive costs, and a restore of 10 GB, which needs 25 GB of disk
+                                `bench replicas` measures what read replicas cost the voters
                                 `bench top` measures what the recording for `kvctl top` costs; `bench index` measures the key index at a million keys
                                 `bench kubernetes` finds the most nodes that KvStore and etcd carry, in about an hour (`--period 10 --steps 1`: ten minutes)
 ./build.sh build                build everything, and kvctl as a native program into .cache/kvctl
@@ -211,6 +212,7 @@ lint() {
   say "shellcheck found no fault in ${#scripts[@]} scripts"
   hash ansible-lint flake8 mypy 2>/dev/null || install_packages "to check the Ansible collection" ansible-lint flake8 mypy ||
     die "install ansible-lint, flake8 and mypy, then run this command again"
+  flake8 --max-line-length=160 tests/*.py && mypy --strict --no-error-summary --cache-dir=/dev/null tests/*.py || die "the Python of the tests has the faults above"
   eng/lint-ansible.sh || die "the Ansible collection has the faults above"
   say "the Ansible collection has passed its checks"
   lint_chart

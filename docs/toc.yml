@@ -14,6 +14,7 @@
 - name: Operate
   items:
   - {name: Members, href: operate/members.md}
+  - {name: Several sites, href: operate/sites.md}
   - {name: Settings and compaction, href: operate/settings.md}
   - {name: Upgrade, href: operate/upgrade.md}
   - {name: Certificates and users, href: operate/security.md}

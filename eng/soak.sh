@@ -19,6 +19,7 @@ full-load     Server   FullLoadTests KVSTORE_LOAD_MINUTES=10
 catch-up      Server   BusyCatchUpTests KVSTORE_CATCH_UP_MB=2000
 kube-hour     Server   KubernetesHourTests KVSTORE_KUBERNETES_NODES=1000 KVSTORE_KUBERNETES_MINUTES=60
 memory        Server   ContainerTests KVSTORE_MEMORY_SECONDS=600
+sites         Server   SiteTests KVSTORE_FLAP_MINUTES=10 KVSTORE_KUBERNETES=1
 large-heap    Server   LargeHeapTests KVSTORE_HEAP_MB=4096
 client        Client   FaultyLinkTests KVSTORE_CLIENT_MINUTES=10
 lost-cluster  Archive  LostClusterTests KVSTORE_ARCHIVE_ROUNDS=10

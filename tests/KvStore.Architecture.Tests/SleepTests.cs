@@ -19,6 +19,7 @@ public sealed class SleepTests
         ["tests/KvStore.Testing/Network/SlowRelay.cs"] = (1, "the speed of the link is the input of the test"),
         ["tests/KvStore.Server.Tests/Cluster/OverwriteLoad.cs"] = (2, "the rates of writes and of compactions are the input of the test"),
         ["tests/KvStore.Server.Tests/Cluster/KubernetesHourTests.cs"] = (1, "when each fault begins is the input of the test"),
+        ["tests/KvStore.Server.Tests/Networks/SiteTests.cs"] = (3, "how long a site is cut off, and how long its link works, are the input of the test"),
         ["tests/KvStore.Benchmarks/Rows/LargeRows.cs"] = (1, "a load with a rate makes up for the calls that were held up, and is measured meanwhile"),
         ["tests/KvStore.Benchmarks/Rows/LargeStoreRows.cs"] = (1, "a disk that was just written gigabytes needs time, and shows nothing to wait for"),
     };

@@ -10,6 +10,7 @@ try
         ["index"] => new MvccFigures(Console.Out).Run(),
         [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(endpoint, prefix, int.Parse(count, CultureInfo.InvariantCulture)).ConfigureAwait(false),
         ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
+        ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
         ["--server", var server, "top", .. var rest] => await new TopRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
         ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts).ConfigureAwait(false),
         ["--server", var server, "client"] => await ClientRun.RunAsync(server).ConfigureAwait(false),

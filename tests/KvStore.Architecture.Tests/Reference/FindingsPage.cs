@@ -24,7 +24,7 @@ internal static class FindingsPage
         [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here and it is not known to be down. "
             + "This is critical if no endpoint returns the list of members, except at a learner or a gRPC proxy."),
         [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
-        [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails."),
+        [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails. Or a member without a vote has stopped serving."),
         [Ailment.MemberDown] = (Warning, "A member does not answer, and the others do not hear from it."),
         [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
         [Ailment.MemberCatchingUp] = (Warning, "A member runs, and receives a snapshot or old entries of the log."),
@@ -53,6 +53,7 @@ internal static class FindingsPage
         [Ailment.NoCompaction] = ("notice", $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
             + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
+        [Ailment.ZoneHasMajority] = (Warning, "The voting members have several `--zone` names, and the others are no majority without one of them."),
         [Ailment.MixedReleases] = (Warning, "The members run different releases."),
         [Ailment.TokensRefused] = (Warning, "A member refuses the token of another one. Doctor tries this if you give it a password."),
         [Ailment.WatchersSlow] = ("notice", "Watchers are behind at the start and at the end of `--interval`."),
@@ -67,7 +68,7 @@ internal static class FindingsPage
         page.Heading("# Findings of kvctl doctor");
         page.Line("[`kvctl doctor`](kvctl.md#doctor) reports these findings, the worst first. Where [an alert](alerts.md) exists, the finding has its name.");
         page.Line("The exit code is 2 after a critical finding, 1 after a warning, and otherwise 0. `--ignore` takes the names of findings to leave out.");
-        page.Line("No write waits for a learner. So a learner that has no leader, is stalled, cannot catch up or has a full disk gets only a warning.");
+        page.Line("No write waits for a learner. So a learner that has no leader, is stalled or sick, cannot catch up, or lacks memory or disk gets only a warning.");
         page.Table(["Finding", "Severity", "When"], Ailment.All.Select(static ailment =>
             (string[])[MarkdownPage.Code(ailment.Name), _rows[ailment].Severity, $"{_rows[ailment].When} [What to do](../{ailment.Page})."]));
         return page.MadeFrom("Ailment.cs, the checks beside it, and FindingsPage.cs");

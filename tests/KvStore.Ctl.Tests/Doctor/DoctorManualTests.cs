@@ -22,7 +22,8 @@ public sealed class DoctorManualTests
     [Fact]
     public void EveryFinding_IsPlantedInARealMember()
     {
-        var tests = string.Concat(Directory.GetFiles(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/Doctor"), "*.cs").Select(File.ReadAllText));
+        var tests = string.Concat(Directory.GetFiles(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/Doctor"), "*.cs")
+            .Append(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/ReadReplicaTests.cs")).Select(File.ReadAllText));
         Regex.Matches(tests, """await UntilAsync\(\[(?:"(\w+)"(?:, )?)+\]""").SelectMany(static call => call.Groups[1].Captures.Select(static name => name.Value))
             .Distinct().Should().BeEquivalentTo(Ailment.All.Select(static ailment => ailment.Name));
     }

@@ -1,3 +1,5 @@
+using KvStore.Client;
+using KvStore.Grpc;
 using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Memberships;
 
@@ -10,13 +12,15 @@ internal static class MemberCommands
     private static readonly Option<bool> AutoPromote =
         Flag.Boolean("--auto-promote", "promote the learner automatically when it has started and caught up");
 
+    public static Option<bool> ReadReplica { get; } = Flag.Boolean("--read-replica", "the member serves every call, but has no vote (KvStore only)");
+
     public static Command Group { get; } = new("member", "Membership related commands")
     {
         Subcommands =
         {
             new CtlCommand("add", "Adds a member into the cluster", "<memberName> [options]")
             {
-                Flags = () => [Flag.Boolean("--learner", "indicates if the new member is raft learner"), PeerUrls, AutoPromote],
+                Flags = () => [Flag.Boolean("--learner", "indicates if the new member is raft learner"), PeerUrls, AutoPromote, ReadReplica],
                 Run = AddAsync,
             },
             MemberMachineCommands.Configure,
@@ -30,7 +34,7 @@ internal static class MemberCommands
             MemberRecoverCommand.Definition,
             MemberReplaceCommand.Definition,
             new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
-            new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]") { Flags = () => [PeerUrls], Run = UpdateAsync },
+            new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]") { Flags = () => [PeerUrls, ReadReplica], Run = UpdateAsync },
         },
     };
 
@@ -44,20 +48,31 @@ internal static class MemberCommands
                 : "too many arguments");
         var request = new MemberAddRequest { IsLearner = call.Line.GetValue<bool>("--learner") };
         request.PeerURLs.AddRange(Urls(call));
+        var isReplica = call.Line.GetValue(ReadReplica);
+        if (isReplica && call.Line.GetValue(AutoPromote))
+            throw new CtlException(ExitCode.BadArguments, "a read replica is not promoted; leave out --auto-promote or --read-replica");
         if (call.Line.GetValue<bool>("--auto-promote") && !request.IsLearner)
             throw new CtlException(ExitCode.BadArguments, "--auto-promote needs --learner");
-        var answer = call.Line.GetValue<bool>("--auto-promote")
-            ? await JoinAsync(call, request).ConfigureAwait(false)
+        var answer = isReplica ? Added(await SetReplicaAsync(call.Client, new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true }, call.Stopping).ConfigureAwait(false))
+            : call.Line.GetValue(AutoPromote) ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping).ConfigureAwait(false))
             : await call.Client.Cluster.AddAsync(request, call.Stopping).ConfigureAwait(false);
         call.Printer.MemberAdd(answer);
         if (call.Printer is SimplePrinter)
             WriteEnvironment(call, call.Arguments[0], call.Line.GetRequiredValue<string>("--peer-urls"), answer.Member.ID, answer.Members);
     }
 
-    private static async Task<MemberAddResponse> JoinAsync(Invocation call, MemberAddRequest request)
+    private static MemberAddResponse Added(JoinResponse answer) => new() { Header = answer.Header, Member = answer.Member, Members = { answer.Members } };
+
+    public static async Task<JoinResponse> SetReplicaAsync(KvClient client, SetReplicaRequest request, CancellationToken stopping)
     {
-        var answer = await call.Client.Cluster.JoinAsync(new JoinRequest { PeerUrls = { request.PeerURLs } }, call.Stopping).ConfigureAwait(false);
-        return new MemberAddResponse { Header = answer.Header, Member = answer.Member, Members = { answer.Members } };
+        try
+        {
+            return await client.Cluster.SetReplicaAsync(request, stopping).ConfigureAwait(false);
+        }
+        catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
+        {
+            throw new CtlException(ExitCode.BadFeature, GoText.Of($"{unknown.Endpoint} does not know read replicas: it is etcd or an older KvStore; upgrade all members first"));
+        }
     }
 
     /// <summary>Prints the settings with which the new member must be started.</summary>
@@ -98,6 +113,15 @@ internal static class MemberCommands
     private static async Task UpdateAsync(Invocation call)
     {
         var id = OnlyId(call);
+        if (call.Line.IsGiven(ReadReplica.Name))
+        {
+            if (call.Line.IsGiven(PeerUrls.Name))
+                throw new CtlException(ExitCode.BadArguments, "change --peer-urls and --read-replica one after the other");
+            var set = await SetReplicaAsync(call.Client, new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) }, call.Stopping).ConfigureAwait(false);
+            call.Printer.MemberUpdate(id, new MemberUpdateResponse { Header = set.Header, Members = { set.Members } });
+            return;
+        }
+
         var request = new MemberUpdateRequest { ID = id };
         request.PeerURLs.AddRange(Urls(call));
         call.Printer.MemberUpdate(id, await call.Client.Cluster.UpdateAsync(request, call.Stopping).ConfigureAwait(false));

@@ -110,6 +110,8 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
             foreach (var url in member.ClientURLs)
                 Quoted("ClientURL", GoText.Of(url));
             Field("IsLearner", Rows.Bool(member.IsLearner));
+            if (member.IsReadReplica)
+                Field("IsReadReplica", Rows.Bool(true));
             Line("");
         }
     }
@@ -151,6 +153,14 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
                 Quoted("Archive", Rows.Of(archive));
             if (status.CatchingUp.Count > 0)
                 Quoted("CatchingUp", Rows.CatchingUp(status));
+            if (status.IsReadReplica)
+                Field("IsReadReplica", Rows.Bool(true));
+            if (status.Placement is { } placement)
+            {
+                Quoted("Zone", GoText.Of(placement.Zone));
+                Field("LeaderPriority", Rows.Number(placement.LeaderPriority));
+            }
+
             Line("");
         }
     }

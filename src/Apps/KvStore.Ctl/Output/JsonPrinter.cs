@@ -160,6 +160,8 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         AppendUrls(json, "clientURLs", member.ClientURLs);
         if (member.IsLearner)
             json.Append(",\"isLearner\":true");
+        if (member.IsReadReplica)
+            json.Append(",\"isReadReplica\":true");
         json.Append('}');
     }
 

@@ -12,6 +12,8 @@ internal static class Rows
 
     public static string[] HealthHeads { get; } = ["endpoint", "health", "took", "error"];
 
+    public const string ReadReplica = "read replica";
+
     public static string[] HashHeads { get; } = ["endpoint", "hash", "hash_revision"];
 
     public static string[] StatusHeads { get; } =
@@ -69,7 +71,10 @@ internal static class Rows
         ];
         row = endpoint.Release is { } release ? [.. row, release] : row;
         row = status.Archive is { } archive ? [.. row, Of(archive)] : row;
-        return status.CatchingUp.Count > 0 ? [.. row, CatchingUp(status)] : row;
+        row = status.CatchingUp.Count > 0 ? [.. row, CatchingUp(status)] : row;
+        row = status.Placement is { Zone: [_, ..] zone } ? [.. row, "zone " + GoText.Of(zone)] : row;
+        row = status.Placement is { } placement ? [.. row, "leader priority " + Number(placement.LeaderPriority)] : row;
+        return status.IsReadReplica ? [.. row, ReadReplica] : row;
     }
 
     /// <summary>Without a comma, which separates the columns of the simple format.</summary>

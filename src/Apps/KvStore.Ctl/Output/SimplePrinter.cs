@@ -82,7 +82,7 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
     }
 
     public override void MemberAdd(MemberAddResponse answer) =>
-        Line($"Member {answer.Member.ID,16:x} added{(answer.Member.IsLearner ? " as learner " : " ")}to cluster {answer.Header.ClusterId,16:x}");
+        Line($"Member {answer.Member.ID,16:x} added{(answer.Member.IsReadReplica ? " as read replica " : answer.Member.IsLearner ? " as learner " : " ")}to cluster {answer.Header.ClusterId,16:x}");
 
     public override void MemberRemove(ulong id, MemberRemoveResponse answer) =>
         Line($"Member {id,16:x} removed from cluster {answer.Header.ClusterId,16:x}");
@@ -93,7 +93,8 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
     public override void MemberPromote(ulong id, MemberPromoteResponse answer) =>
         Line($"Member {id,16:x} promoted in cluster {answer.Header.ClusterId,16:x}");
 
-    public override void MemberList(MemberListResponse answer) => Lines(answer.Members.Select(Rows.Of));
+    public override void MemberList(MemberListResponse answer) =>
+        Lines(answer.Members.Select(static member => member.IsReadReplica ? [.. Rows.Of(member), Rows.ReadReplica] : Rows.Of(member)));
 
     public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors)
     {

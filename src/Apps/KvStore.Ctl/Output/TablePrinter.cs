@@ -10,7 +10,13 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
 {
     protected override string Format => "table";
 
-    public override void MemberList(MemberListResponse answer) => Table(Rows.MemberHeads, answer.Members.Select(Rows.Of));
+    public override void MemberList(MemberListResponse answer)
+    {
+        if (answer.Members.Any(static member => member.IsReadReplica))
+            Table([.. Rows.MemberHeads, "is " + Rows.ReadReplica], answer.Members.Select(static member => (string[])[.. Rows.Of(member), Rows.Bool(member.IsReadReplica)]));
+        else
+            Table(Rows.MemberHeads, answer.Members.Select(Rows.Of));
+    }
 
     public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors) => Table(Rows.HealthHeads, endpoints.Select(Rows.Of));
 
@@ -26,6 +32,10 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
 
         AddIfAny("archive", static status => status.Archive is { } archive ? Rows.Of(archive) : "");
         AddIfAny("catching up", Rows.CatchingUp);
+        AddIfAny("zone", static status => GoText.Of(status.Placement?.Zone ?? ""));
+        if (endpoints.Any(static endpoint => endpoint.Status.Placement is not null))
+            AddIfAny("leader priority", static status => Rows.Number(status.Placement?.LeaderPriority ?? Primitives.LeaderPriority.Default));
+        AddIfAny("is " + Rows.ReadReplica, static status => status.IsReadReplica ? Rows.Bool(true) : "");
         Table(heads, rows);
     }
 

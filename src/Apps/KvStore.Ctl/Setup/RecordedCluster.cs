@@ -22,7 +22,7 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     private bool _isChanged;
 
     /// <returns>Whether the cluster was changed, and whether the member has yet to start for the first time.</returns>
-    public async Task<(bool IsAdded, bool IsToStart)> AddAsync(MemberAddress member, string? replaced)
+    public async Task<(bool IsAdded, bool IsToStart)> AddAsync(MemberAddress member, string? replaced, bool isReplica)
     {
         var isToStart = false;
         await InsistAsync(async (client, seen) =>
@@ -31,7 +31,11 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
             var old = replaced is null ? null : Find(seen, replaced);
             if (replaced is not null && old is null && present is null)
                 throw Outcome.Refusal($"no member has the name {replaced}");
-            if (present is null || (old is not null && present.Replaces != old.Member.ID))
+            if (isReplica && present is { Member.IsLearner: false })
+                throw Outcome.Refusal($"{member.Name} is a voting member already; remove it first");
+            if (isReplica && present?.Member.IsReadReplica != true)
+                await ChangeAsync(() => MemberCommands.SetReplicaAsync(client, new() { PeerUrls = { member.PeerUrl }, IsReadReplica = true }, call.Stopping)).ConfigureAwait(false);
+            else if (present is null || (old is not null && present.Replaces != old.Member.ID))
                 await ChangeAsync(() => client.Cluster.JoinAsync(new JoinRequest { PeerUrls = { member.PeerUrl }, Replaces = old?.Member.ID ?? 0 }, call.Stopping)).ConfigureAwait(false);
             isToStart = present is null or { Member: { Name.Length: 0, IsLearner: true } } || record.Members.Exists(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
             record.Members.RemoveAll(known => known.IsAt([member.PeerUrl]) && known.IsNameless);

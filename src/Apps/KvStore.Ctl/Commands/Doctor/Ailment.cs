@@ -36,6 +36,7 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment PeersSlow = new(nameof(PeersSlow));
     public static readonly Ailment NoCompaction = new(nameof(NoCompaction));
     public static readonly Ailment EvenVoters = new(nameof(EvenVoters));
+    public static readonly Ailment ZoneHasMajority = new(nameof(ZoneHasMajority));
     public static readonly Ailment MixedReleases = new(nameof(MixedReleases));
     public static readonly Ailment TokensRefused = new(nameof(TokensRefused));
     public static readonly Ailment WatchersSlow = new(nameof(WatchersSlow));
@@ -48,7 +49,7 @@ internal sealed record Ailment(string Name)
         ClusterSplit, MembersDiffer, NoLeader, QuorumAtRisk, AlarmRaised, MemberStalled, MemberCannotCatchUp, Unreachable, ForeignMember, MemberSick,
         MemberDown, MemberNotStarted, MemberCatchingUp, MemberBehind, PeerUrlUnreachable, PeersDisconnected,
         DiskLow, SpaceLow, KeyMemoryLow, SpaceRunsOut, CertificateExpires, ArchiveBehind, ArchiveHasGap, AuditTrailBehind, ClientMemoryLow,
-        FileDescriptorsLow, LeaderChangesOften, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, MixedReleases,
+        FileDescriptorsLow, LeaderChangesOften, LogSyncSlow, StoreWriteSlow, PeersSlow, NoCompaction, EvenVoters, ZoneHasMajority, MixedReleases,
         TokensRefused, WatchersSlow, NoTls, NoAuthentication,
     ];
 

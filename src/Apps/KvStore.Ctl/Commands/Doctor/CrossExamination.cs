@@ -77,7 +77,7 @@ internal static class CrossExamination
     }
 
     private static string? ObstacleOf(MemberReading reading, ulong committed) =>
-        reading.Status!.IsLearner ? "a learner gives none"
+        reading.Status!.IsLearner && !reading.Status.IsReadReplica ? "a learner gives none"
         : !reading.HasRead && reading.Status.RaftAppliedIndex < committed ? "it is behind"
         : null;
 

@@ -27,11 +27,12 @@ internal static class Doctor
 
     /// <summary>No write waits for a learner, so these are only warnings there.</summary>
     private static bool StopsOnlyItsMember(Ailment ailment) =>
-        ailment == Ailment.NoLeader || ailment == Ailment.MemberStalled || ailment == Ailment.MemberCannotCatchUp || ailment == Ailment.DiskLow;
+        ailment == Ailment.NoLeader || ailment == Ailment.MemberStalled || ailment == Ailment.MemberSick || ailment == Ailment.KeyMemoryLow
+        || ailment == Ailment.MemberCannotCatchUp || ailment == Ailment.DiskLow;
 
     private static Finding FindingOf(ExaminedCluster cluster, Symptom symptom, string[] members)
     {
-        var names = string.Join(", ", members.Select(name => cluster.IsLearner(name) ? name + " (learner)" : name));
+        var names = string.Join(", ", members.Select(name => cluster.IsReadReplica(name) ? name + " (read replica)" : cluster.IsLearner(name) ? name + " (learner)" : name));
         return new(symptom.Severity, symptom.Ailment.Name, (members.Length > 0 ? names + ": " : "") + symptom.Text, symptom.Advice, symptom.Ailment.Page)
         {
             Members = members,
@@ -44,9 +45,12 @@ internal static class Doctor
         var fullest = cluster.Readings.Where(static reading => reading.SizeBytes is not null).MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
         static string Counted(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
         var (all, learners) = (cluster.Members.Count, cluster.Members.Count(static member => member.Member.IsLearner));
+        var replicas = cluster.Members.Count(static member => member.Member.IsReadReplica);
+        var kinds = new (int Count, string Noun)[] { (all - learners, "voter"), (learners - replicas, "learner"), (replicas, "read replica") }
+            .Where(static kind => kind.Count > 0).Select(static kind => Counted(kind.Count, kind.Noun));
         string?[] parts =
         [
-            all == 0 ? "members unknown" : Counted(all, "member") + (learners > 0 ? $" ({Counted(all - learners, "voter")} and {Counted(learners, "learner")})" : ""),
+            all == 0 ? "members unknown" : Counted(all, "member") + (learners > 0 ? $" ({string.Join(" and ", kinds)})" : ""),
             string.Join(" and ", cluster.Readings.Select(static reading => reading.Release).OfType<string>().Distinct()),
             leader is null ? null : $"leader {cluster.NameOf(leader.Leader)}",
             fullest is null ? null : SpaceChecks.Use(fullest),

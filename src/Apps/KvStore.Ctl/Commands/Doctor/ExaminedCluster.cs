@@ -34,6 +34,8 @@ internal sealed record ExaminedCluster(DateTimeOffset Now, IReadOnlyList<Examine
     public bool IsLearner(string? name) => Members.Where(member => NameOf(member.Member.ID) == name).ToList() is [_, ..] named
         && named.TrueForAll(static member => member.Member.IsLearner);
 
+    public bool IsReadReplica(string name) => Members.Any(member => NameOf(member.Member.ID) == name && member.Member.IsReadReplica);
+
     public string NameOf(MemberReading reading) => Members.Count > 0 && reading.Id is { } id ? NameOf(id) : reading.Name.Text;
 
     /// <summary>A member has no name before its first start.</summary>

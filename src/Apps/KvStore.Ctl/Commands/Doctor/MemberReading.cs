@@ -77,7 +77,7 @@ internal sealed record MemberReading(EndpointName Name)
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
     /// <summary>A majority has confirmed a linearizable read. Servers ask it before they look at the user's permissions.</summary>
-    public bool HasRead => Status is { IsLearner: false } && ReadFailure is null;
+    public bool HasRead => Status is { IsLearner: false } or { IsReadReplica: true } && ReadFailure is null;
 
     public bool IsEtcd => Release?.StartsWith("etcd", StringComparison.Ordinal) == true;
 

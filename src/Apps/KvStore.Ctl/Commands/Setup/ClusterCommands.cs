@@ -17,7 +17,7 @@ internal static class ClusterCommands
         {
             new CtlCommand("add", "Adds a member to the cluster, and makes the file for its machine", MemberAddress.Syntax)
             {
-                Flags = static () => Outcome.Sorted(ClusterFolder.Flag, FolderAuthority.Days, Offline, Replace),
+                Flags = static () => Outcome.Sorted(ClusterFolder.Flag, FolderAuthority.Days, Offline, MemberCommands.ReadReplica, Replace),
                 Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
             },
             Outcome.Local("create", "Makes a CA, certificates for clients, and one file for each member", MemberAddress.Syntax + "...", Create,
@@ -128,6 +128,9 @@ internal static class ClusterCommands
         var isOffline = call.Line.GetValue(Offline);
         if (replaced is "" || (replaced == member.Name && !isOffline))
             throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
+        var isReplica = call.Line.GetValue(MemberCommands.ReadReplica);
+        if (isReplica && (isOffline || replaced is not null))
+            throw new CtlException(ExitCode.BadArguments, "--read-replica adds a further member to a running cluster; leave out --offline and --replace");
         using var folder = new ClusterFolder(call);
         var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
         if (isOffline && replaced is not null)
@@ -138,7 +141,7 @@ internal static class ClusterCommands
         WarnOfSettings(call, folder);
         var (isAdded, isToStart) = isOffline
             ? (false, AddOffline(record, member))
-            : await new RecordedCluster(call, record).AddAsync(member, replaced).ConfigureAwait(false);
+            : await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica).ConfigureAwait(false);
         if (isToStart)
             record.Describe(member, joins: true);
         ClusterRecord.Refresh(folder, authority, record);

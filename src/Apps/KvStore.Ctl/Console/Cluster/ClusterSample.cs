@@ -55,6 +55,7 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
         ["id"] = PageJson.Id(state.Member.ID),
         ["name"] = state.Member.Name,
         ["isLearner"] = state.Member.IsLearner,
+        ["isReadReplica"] = state.Member.IsReadReplica,
         ["endpoint"] = state.Endpoint,
         ["error"] = state.Error,
         ["isDenied"] = state.IsDenied,
@@ -68,6 +69,8 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
             ["hasLeader"] = status.Leader != 0,
             ["stall"] = status.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
                 ?[KvStoreErrors.StalledPrefix.Length..],
+            ["hasWithdrawn"] = status.Errors.Any(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)),
+            ["placement"] = status.Placement is { } placement ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority } : null,
             ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
             ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
             ["behind"] = Behind(status),

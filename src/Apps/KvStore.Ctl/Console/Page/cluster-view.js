@@ -95,10 +95,17 @@ function tiles(cluster, rate) {
         archiveTile(cluster));
 }
 
+/** @type {import('./widgets.js').Column<Member>[]} */
+const PLACEMENT = [
+    ['Zone', ({ status }) => status?.placement?.zone],
+    ['Priority', ({ status }) => status && number(status.placement?.priority ?? 1), 'number'],
+];
+
 /** @param {Cluster} cluster */
 const members = cluster => table('Members', cluster.members, [
     ['Name', member => h('b', {}, name(member.name))],
     ['State', member => role(cluster, member)],
+    ...cluster.members.some(({ status }) => status?.placement) ? PLACEMENT : [],
     ['Behind', ({ status }) => status && number(status.behind), 'number'],
     ['Size', ({ status }) => status && size(status.size), 'number'],
     ['In use', ({ status }) => status && size(status.sizeInUse), 'number'],
@@ -113,9 +120,10 @@ const members = cluster => table('Members', cluster.members, [
 function role(cluster, member) {
     if (member.catchUp) return member.catchUp.hasProblem ? badge('bad', 'Cannot catch up') : badge('warn', 'Catching up');
     if (!member.status) return member.isDenied ? badge('plain', 'Unknown') : badge('bad', 'Unreachable');
+    if (member.status.hasWithdrawn) return badge('bad', 'Not serving');
     if (member.status.stall) return badge('bad', 'Stalled');
     if (!member.status.hasLeader) return badge('warn', 'No leader');
-    return member.id === cluster.leader ? badge('info', 'Leader') : badge('good', member.isLearner ? 'Learner' : 'Follower');
+    return member.id === cluster.leader ? badge('info', 'Leader') : badge('good', member.isReadReplica ? 'Read replica' : member.isLearner ? 'Learner' : 'Follower');
 }
 
 /** What differs between each sample and the one before it, newest first. @param {Cluster} cluster */

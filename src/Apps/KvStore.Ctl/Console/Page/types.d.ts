@@ -16,12 +16,12 @@ interface Paged<Row> { total: number; pageSize: number; rows: Row[] }
 interface ArchiveStatus { isWriter: boolean; lagSeconds: number; problem: string; gaps: number }
 interface MemberStatus {
     version: string; hasLeader: boolean; stall: string | null; term: Int64; applied: Int64; behind: number; size: number; sizeInUse: number; quota: number;
-    archive: ArchiveStatus | null;
+    archive: ArchiveStatus | null; hasWithdrawn: boolean; placement: { zone: string; priority: number } | null;
     /** These come from the member's metrics, a sample later. */
     release: string | null; reportsCalls: boolean | null; reportsSyncs: boolean | null;
 }
 interface Member {
-    id: Int64; name: string; isLearner: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null;
+    id: Int64; name: string; isLearner: boolean; isReadReplica: boolean; endpoint: string | null; error: string | null; isDenied: boolean; status: MemberStatus | null;
     catchUp: { text: string; hasProblem: boolean } | null;
 }
 interface Durations { mean: number; p99: number }

@@ -79,6 +79,12 @@ internal static partial class HealthChecks
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
     {
         var (name, status) = (cluster.NameOf(reading), reading.Status);
+        if (status?.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)) is { } withdrawn)
+        {
+            var parts = withdrawn[KvStoreErrors.WithdrawnPrefix.Length..].Split(": ", 2);
+            return new(Ailment.MemberSick, Severity.Critical, name, $"it has stopped serving, because {parts[0]}.", $"The voters are not affected. To bring it back, {parts[^1]}.");
+        }
+
         if (Stall(reading) is { } stall)
             return new(Ailment.MemberStalled, Severity.Critical, name, $"{stall}.", "Check the disks of the member, with `dmesg` and the state of its volumes.");
         if (status is null ? reading.Metrics?.Value("etcd_server_has_leader") == 0 : status.Leader == 0)
@@ -102,8 +108,8 @@ internal static partial class HealthChecks
         }
 
         // A learner serves no linearizable read, and without the list of members the cause is probably the log-in.
-        var isVoter = cluster.Members.Any(member => member.Member.ID == reading.Id && !member.Member.IsLearner);
-        return isVoter && reading.ReadFailure is { } failure && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
+        var serves = cluster.Members.Any(member => member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true });
+        return serves && reading.ReadFailure is { } failure && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
             ? new(Ailment.MemberSick, Severity.Critical, name, $"a linearizable read failed ({MemberReading.Words(failure)}).",
                 "Read the member's log. `kvctl endpoint health --cluster` repeats this read.")
             : null;
@@ -123,7 +129,8 @@ internal static partial class HealthChecks
         var keys = KeyMemory(reading);
         if (keys > MemoryRatioMax)
         {
-            yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % the cluster refuses writes.",
+            var outcome = reading.Status is { IsLearner: true } && reading.Metrics is not null ? "it stops serving" : "the cluster refuses writes";
+            yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % {outcome}.",
                 FreeKeyMemory(cluster));
         }
 

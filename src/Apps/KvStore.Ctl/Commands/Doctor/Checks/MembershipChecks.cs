@@ -1,4 +1,5 @@
 using KvStore.Grpc.Client;
+using KvStore.Protocol;
 
 namespace KvStore.Ctl;
 
@@ -15,6 +16,7 @@ internal static class MembershipChecks
         .. cluster.Members.Select(member => OfCatchingUp(cluster, member) ?? (member.HasAnswered ? null : OfAbsent(cluster, member))).OfType<Symptom>(),
         .. OfSharedUrls(cluster),
         .. OfVoters(cluster),
+        .. OfZones(cluster),
         .. OfReleases(cluster),
     ];
 
@@ -27,7 +29,7 @@ internal static class MembershipChecks
                 "Give the address of a member in --endpoints.");
         }
 
-        if (cluster.Members.Count == 0 && stray.Status is { IsLearner: true })
+        if (cluster.Members.Count == 0 && stray.Status is { IsLearner: true, IsReadReplica: false })
         {
             return new(Ailment.Unreachable, Severity.Warning, stray.Name.Text, "a learner does not list the members, so the others were not examined.",
                 "Add the address of a voting member to --endpoints.");
@@ -138,7 +140,7 @@ internal static class MembershipChecks
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
                 $"{up} of {voters} voting members are {(silent < majority ? "" : "known to be ")}up, and writes need {majority}. {outlook}",
                 "Bring the missing members back first, and stop no other member."
-                + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}" : ""));
+                + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}{MostAdvanced(cluster)}" : ""));
         }
 
         // Without a majority, the members cannot be changed.
@@ -146,10 +148,30 @@ internal static class MembershipChecks
         {
             yield return new(Ailment.EvenVoters, Severity.Warning, Member: null,
                 $"{voters} voting members survive no more failures than {voters - 1}, and more of them can fail.",
-                cluster.Members.FirstOrDefault(static member => member.Member.IsLearner) is { } learner
+                cluster.Members.FirstOrDefault(static member => member.Member is { IsLearner: true, IsReadReplica: false }) is { } learner
                     ? $"Start the learner if it does not run, and let it catch up. If it does not vote then, run `kvctl member promote {learner.Member.ID:x}`."
                     : cluster.Advice.ChangeSize);
         }
+    }
+
+    /// <summary>A committed entry is the same on every member, so the member that knows of the most has the most.</summary>
+    private static string MostAdvanced(ExaminedCluster cluster) => cluster.Readings
+        .Where(static reading => reading.Status?.Errors.Any(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)) == false)
+        .MaxBy(static reading => reading.Status!.RaftIndex) is { Status: { } status } best
+        ? FormattableString.Invariant($" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}.")
+        : "";
+
+    /// <summary>Only the zones of voters count: read replicas at a second site are no attempt to survive without an operator.</summary>
+    private static IEnumerable<Symptom> OfZones(ExaminedCluster cluster)
+    {
+        var (voters, _, majority) = Presences.OfVoters(cluster);
+        var zones = cluster.Members.Where(static member => member is { HasAnswered: true, Member.IsLearner: false, Reading.Status.Placement.Zone: [_, ..] })
+            .CountBy(static member => member.Reading!.Status!.Placement.Zone).ToList();
+        return from zone in zones
+               where zones.Count > 1 && voters - zone.Value < majority
+               select new Symptom(Ailment.ZoneHasMajority, Severity.Warning, Member: null,
+                   FormattableString.Invariant($"The zone {zone.Key} has {zone.Value} of {voters} voting members, so writes stop if it is lost."),
+                   "Spread the voting members over three zones, so that each has fewer than half of them.");
     }
 
     private static IEnumerable<Symptom> OfReleases(ExaminedCluster cluster)

@@ -99,7 +99,8 @@ internal sealed partial class Prescriptions
     private static string AddAgain(Member member)
     {
         var (name, urls) = (Word(member.Name, "NAME"), Word(string.Join(',', member.PeerURLs), "URLS"));
-        var add = member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`" : $"`kvctl member add {name} --peer-urls {urls}`";
+        var add = member.IsReadReplica ? $"`kvctl member add {name} --peer-urls {urls} --read-replica`"
+            : member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`" : $"`kvctl member add {name} --peer-urls {urls}`";
         return $"run `kvctl member remove {member.ID:x}` and {add}. Start it with an empty data directory, and the settings that this prints.";
     }
 

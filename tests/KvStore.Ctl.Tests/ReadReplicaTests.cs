@@ -1,0 +1,178 @@
+using System.Text.RegularExpressions;
+using Google.Protobuf;
+using KvStore.Client;
+using KvStore.Grpc;
+using KvStore.Protocol.Etcd;
+using KvStore.Testing;
+using static KvStore.Ctl.Tests.Consultation;
+
+namespace KvStore.Ctl.Tests;
+
+/// <summary>Members without a vote beside one real voter.</summary>
+[Trait("Tier", "e2e")]
+public sealed class ReadReplicaTests : IAsyncLifetime
+{
+    private const string Usual = $"{Open},{Slow}";
+
+    private readonly TestFolder _folder = new();
+    private readonly List<ServerProcess> _started = [];
+    private ServerProcess[] _members = [];
+
+    private ServerProcess Voter => _members[0];
+
+    public async ValueTask InitializeAsync()
+    {
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 4, "http", static _ => []);
+        _members[0] = Start(Voter.With($"--initial-cluster=m1={PeerUrl(Voter)}", "--zone=east", "--leader-priority=2"));
+        await Voter.UntilReadyAsync();
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _started.ForEach(static member => member.Dispose());
+        _folder.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    [Fact]
+    public async Task Replica_ServesEveryCall_AndVotesOnlyAfterItIsMadeALearner()
+    {
+        var replica = await AddAsync(1, ["--read-replica"], "--zone=west");
+        await AddAsync(2, ["--read-replica"]);
+        var learner = await AddAsync(3, ["--learner"]);
+        using var client = ClientOf(replica);
+        var id = $"{(await client.Maintenance.StatusAsync()).Header.MemberId:x}";
+
+        var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
+        await using var watch = await client.Watch.StartAsync("key");
+        await client.Kv.PutAsync("key", "value", new PutOptions { Lease = lease });
+        (await watch.ReadAsync()).Events.Should().ContainSingle();
+        (await client.Lease.KeepAliveOnceAsync(lease.Value)).TTL.Should().Be(60);
+        (await RunAsync(replica, "get", "key") + await RunAsync(replica, "lock", "name", "true")).Should().Be("key\nvalue\n");
+        using var http = new HttpClient();
+        (await http.GetStringAsync(new Uri($"http://{replica.Endpoint}/readyz"))).Should().Be("ok\n");
+        (await RefusalAsync(learner, "get", "key")).Should().Contain("not supported for learner");
+        (await RunAsync(replica, "member", "list")).Split(", true, read replica\n").Should().HaveCount(3);
+        (await RunAsync(replica, "endpoint", "status")).Should().EndWith(", zone west, leader priority 1, read replica\n");
+        (await UntilAsync([], replica.Endpoint, Usual)).Output.Should().Contain("1 voter and 1 learner and 2 read replicas");
+
+        (await RefusalAsync(Voter, "member", "add", "m5", "--learner", "--peer-urls=http://127.0.0.1:1")).Should().Contain("too many learner");
+        (await RefusalAsync(replica, "member", "promote", id)).Should().Contain("a read replica is not promoted");
+        (await RefusalAsync(Voter, "member", "replace", "m1", PeerUrl(replica))).Should().Contain("a read replica is not promoted");
+        await RunAsync(Voter, "member", "update", id, "--read-replica=false");
+        await RunAsync(Voter, "member", "promote", id);
+        (await RefusalAsync(Voter, "member", "update", id, "--read-replica")).Should().Contain("this member votes");
+
+        var zones = await UntilAsync(["EvenVoters", "ZoneHasMajority"], Voter.Endpoint, Usual);
+        zones.TextOf("ZoneHasMajority").Should().Contain("The zone east has 1 of 2 voting members, so writes stop if it is lost.");
+        await RunAsync(Voter, "member", "remove", id);
+        await UntilAsync([], Voter.Endpoint, Usual);
+    }
+
+    /// <summary>A member that has never connected has announced nothing, as an older release does not announce replicas.</summary>
+    [Fact]
+    public async Task Replica_BesideAMemberThatMayNotKnowThem_IsRefusedWithItsName()
+    {
+        var added = await RunAsync(Voter, "member", "add", "m2", "--learner", "--peer-urls", PeerUrl(_members[1]));
+        (await RefusalAsync(Voter, "member", "add", "m3", "--read-replica", "--peer-urls", PeerUrl(_members[2])))
+            .Should().Contain($"do not know read replicas, or have not connected: {added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]};");
+    }
+
+    [Fact]
+    public async Task Learner_WithTooLittleMemory_StopsOnlyItself_AndIsNotPromoted()
+    {
+        using var client = ClientOf(Voter);
+        await FillAsync(client, 45);
+        var small = await AddAsync(1, ["--learner", "--auto-promote"], "--memory-bytes=64MiB");
+
+        var found = await UntilAsync(["MemberSick", "KeyMemoryLow"], Voter.Endpoint, Usual, "--interval=2s");
+        (found.ExitCode, found.TextOf("MemberSick")).Should().Match<(int Code, string Text)>(
+            static seen => seen.Code == 1 && seen.Text.StartsWith("m2 (learner): it has stopped serving, because the keys do not fit into its memory"));
+        await client.Kv.PutAsync("goes", "on");
+        (await client.Maintenance.AlarmsAsync()).Alarms.Should().BeEmpty();
+        Voter.Process.Errors.Should().NotContain("changed the limits");
+        small.Process.Errors.Should().Contain("this member has no vote and stops serving");
+
+        await small.TerminateAsync();
+        await Start(small.With("--memory-bytes=1GiB")).UntilReadyAsync();
+        await UntilAsync(["EvenVoters"], Voter.Endpoint, Usual);
+    }
+
+    [Fact]
+    public async Task Replica_ThatIsFull_RefusesItsClients_UntilTheKeysAreCompactedAway()
+    {
+        using var client = ClientOf(Voter);
+        var replica = await AddAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
+        using var small = ClientOf(replica);
+        for (var batch = 0; (await small.Maintenance.StatusAsync()).Errors.Count == 0; batch++)
+        {
+            await FillAsync(client, thousands: 1, first: batch);
+            // So that it is found full before it is too full to follow.
+            var written = (await client.Maintenance.StatusAsync()).RaftAppliedIndex;
+            while ((await small.Maintenance.StatusAsync()).RaftAppliedIndex < written || new MetricsPage(await small.Maintenance.MetricsAsync()).Value(HealthChecks.KeysRatio) > 1)
+            {
+                if ((await small.Maintenance.StatusAsync()).Errors.Count > 0)
+                    break;
+            }
+        }
+
+        (await Awaiting(() => small.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>()).Which.Message.Should().Contain("this member has stopped serving");
+        await client.Kv.DeleteAsync(KeyRange.Prefix("/registry/"));
+        await RunAsync(Voter, "compaction", $"{(await client.Kv.PutAsync("last", "")).Revision.Value}");
+        await UntilAsync([], Voter.Endpoint, Usual);
+        await small.Kv.PutAsync("key", "value");
+    }
+
+    /// <summary><c>MemberComparisonTests</c> shows how a replica comes to have this file.</summary>
+    [Fact]
+    public async Task Replica_WhoseDataDiffered_DoesNotServeAfterARestart()
+    {
+        var replica = await AddAsync(1, ["--read-replica"]);
+        await replica.TerminateAsync();
+        await File.WriteAllTextAsync(_folder.Combine("m2/member/differs"), "");
+        await Start(replica.With()).UntilReadyAsync();
+        (await UntilAsync(["MemberSick"], Voter.Endpoint, Usual)).TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
+        await RunAsync(Voter, "put", "goes", "on");
+    }
+
+    private static string PeerUrl(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
+
+    private static async Task FillAsync(KvClient client, int thousands, int first = 0)
+    {
+        foreach (var keys in Enumerable.Range(first * 1000, thousands * 1000).Chunk(125))
+        {
+            var puts = keys.Select(static n => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"/registry/configmaps/default/cm-{n:d8}") } });
+            await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
+        }
+    }
+
+    private static async Task<string> RunAsync(ServerProcess member, params string[] words)
+    {
+        var run = new CtlRun();
+        (await run.RunAtAsync(member.Endpoint, words)).Should().Be(0, run.Errors);
+        return run.Output;
+    }
+
+    private static async Task<string> RefusalAsync(ServerProcess member, params string[] words)
+    {
+        var run = new CtlRun();
+        (await run.RunAtAsync(member.Endpoint, words)).Should().NotBe(0, run.Output);
+        return run.Errors;
+    }
+
+    private async Task<ServerProcess> AddAsync(int index, string[] kind, params string[] flags)
+    {
+        var printed = await RunAsync(Voter, ["member", "add", _members[index].Name, "--peer-urls", PeerUrl(_members[index]), .. kind]);
+        var settings = Regex.Matches(printed, "ETCD_(\\w+)=\"(.*)\"").Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
+        var member = Start(_members[index].With([.. settings, .. flags]));
+        await member.UntilReadyAsync();
+        return member;
+    }
+
+    private ServerProcess Start(ServerProcess member)
+    {
+        _started.Add(member);
+        member.Start();
+        return member;
+    }
+}

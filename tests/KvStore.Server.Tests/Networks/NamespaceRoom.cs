@@ -1,0 +1,79 @@
+using System.Globalization;
+using KvStore.Testing;
+
+namespace KvStore.Server.Tests;
+
+/// <summary>Machines that are network namespaces, from which nothing leads out. They share the files. Needs no root.</summary>
+/// <param name="trial">Commands that fail if this host cannot make the room.</param>
+/// <param name="setup">Makes a namespace for each machine, named by its number. It then prints "ready", and runs until the room ends.</param>
+internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);
+
+    private static readonly Dictionary<string, string> Variables = new()
+    {
+        ["PATH"] = string.Join(':', new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }.Select(Path.GetDirectoryName).Append(Environment.GetEnvironmentVariable("PATH"))),
+        // The defaults of 2 and 5 s are too short for a busy machine.
+        ["KVCTL_DIAL_TIMEOUT"] = "30s",
+        ["KVCTL_COMMAND_TIMEOUT"] = "60s",
+    };
+
+    private readonly TestFolder _folder = new();
+    private readonly List<ServerProcess> _started = [];
+    private ChildProcess? _hub;
+
+    public string PathOf(string name) => _folder.Combine(name);
+
+    public async Task OpenAsync()
+    {
+        var probe = await ChildProcess.RunAsync("sh", ["-c", $"unshare -rnm sh -c '{trial}'"]);
+        Assert.SkipUnless(probe.ExitCode == 0, $"cannot make such a network namespace: {probe.Errors}");
+        await File.WriteAllTextAsync(PathOf("hosts"), "");
+        _hub = ChildProcess.Start("unshare", ["-rnm", "sh", "-c", setup], folder: _folder.Path);
+        using var late = new CancellationTokenSource(Limit);
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        while (_hub.Output.Length == 0 && !_hub.HasExited)
+            await poll.WaitForNextTickAsync(late.Token);
+        _hub.Output.Should().Be("ready\n", _hub.Errors);
+    }
+
+    /// <summary>Starts a program on a machine. It ends with the room.</summary>
+    public ServerProcess Start(int machine, string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null)
+    {
+        var started = new ServerProcess("nsenter", $"machine {machine}", 2379, 2380, [.. On(machine), program, .. arguments], environment);
+        _started.Add(started);
+        started.Start();
+        return started;
+    }
+
+    /// <summary>Runs commands that must succeed, and returns their standard output.</summary>
+    public async Task<string> ShellAsync(int machine, string commands)
+    {
+        var result = await AttemptAsync(machine, commands);
+        Assert.True(result.ExitCode == 0, $"{commands}\n{result}");
+        return result.Output;
+    }
+
+    public Task<ProcessResult> AttemptAsync(int machine, string commands) => ChildProcess.RunAsync(
+        "nsenter", [.. On(machine), "bash", "-c", $"set -euo pipefail\n[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}"], environment: Variables, limit: Limit);
+
+    public void Dispose()
+    {
+        _started.ForEach(static started => started.Dispose());
+        _hub?.Dispose();
+        _folder.Dispose();
+    }
+
+    /// <summary>Writes a line to the standard input of the setup.</summary>
+    protected async Task TellAsync(string line)
+    {
+        await _hub!.Input.WriteLineAsync(line);
+        await _hub.Input.FlushAsync();
+    }
+
+    private string[] On(int machine) =>
+    [
+        "--target", _hub!.Id.ToString(CultureInfo.InvariantCulture), "--user", "--mount", "--preserve-credentials",
+        "nsenter", $"--net=/run/netns/{machine}", "env", $"--chdir={_folder.Path}",
+    ];
+}
