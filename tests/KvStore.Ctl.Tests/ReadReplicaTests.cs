@@ -104,6 +104,10 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         using var client = ClientOf(Voter);
         var replica = await AddAsync(1, ["--read-replica"], "--memory-bytes=64MiB");
         using var small = ClientOf(replica);
+        using var http = new HttpClient();
+        using var watch = await http.SendAsync(
+            new HttpRequestMessage(HttpMethod.Post, $"http://{replica.Endpoint}/v3/watch") { Content = new StringContent("""{"create_request":{"key":"a2V5"}}""") },
+            HttpCompletionOption.ResponseHeadersRead);
         for (var batch = 0; (await small.Maintenance.StatusAsync()).Errors.Count == 0; batch++)
         {
             await FillAsync(client, thousands: 1, first: batch);
@@ -117,6 +121,7 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         }
 
         (await Awaiting(() => small.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>()).Which.Message.Should().Contain("this member has stopped serving");
+        (await watch.Content.ReadAsStringAsync().WaitAsync(TimeSpan.FromSeconds(30))).Should().Contain("this member has stopped serving");
         await client.Kv.DeleteAsync(KeyRange.Prefix("/registry/"));
         await RunAsync(Voter, "compaction", $"{(await client.Kv.PutAsync("last", "")).Revision.Value}");
         await UntilAsync([], Voter.Endpoint, Usual);
@@ -130,6 +135,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var replica = await AddAsync(1, ["--read-replica"]);
         await replica.TerminateAsync();
         await File.WriteAllTextAsync(_folder.Combine("m2/member/differs"), "");
+        var recover = new CtlRun();
+        await recover.RunAsync("member", "recover", "--dry-run", "--data-dir", _folder.Combine("m2"));
+        recover.Errors.Should().Contain("warning: the leader found that this member's data differs");
         await Start(replica.With()).UntilReadyAsync();
         (await UntilAsync(["MemberSick"], Voter.Endpoint, Usual)).TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
         await RunAsync(Voter, "put", "goes", "on");

@@ -69,7 +69,7 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             restored.Store,
             backgroundTo,
             new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
-            new SnapshotReceiver(options, new SnapshotRoom(options, self, platform.Files), restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
+            new SnapshotReceiver(options, new SnapshotRoom(options, self, platform.Files, Vitals), restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
             new StoreCopies(options, restored.Catalog, platform.Replies))
         {

@@ -12,6 +12,9 @@ public static class KvStoreErrors
     /// <summary>Begins the error of a member without a vote that has stopped serving, in its status and for its clients.</summary>
     public const string WithdrawnPrefix = "kvstore: this member has stopped serving: ";
 
+    /// <summary>Follows <see cref="WithdrawnPrefix"/> if the member's data is wrong, and not only old.</summary>
+    public const string DataDiffers = "its data differs from the voters'";
+
     public static readonly EtcdError ReplicaIsNotPromoted = new(
         GrpcCode.FailedPrecondition, "kvstore: a read replica is not promoted: first make it a learner with `kvctl member update ID --read-replica=false`");
 

@@ -83,7 +83,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    public void SnapshotForALearner_ThatDidNotFit_IsFetchedAgainOnlyWhenItsDiskHasGrown()
+    public void SnapshotForALearner_ThatDidNotFit_IsFetchedEverMoreRarely_UntilItsDiskHasGrown()
     {
         var cluster = TestCluster.Found(1, seed: 73, ShortLog);
         var leader = cluster.Leader();
@@ -95,14 +95,16 @@ public sealed class FullDiskTests
         learner.Disk.CapacityBytes = 10_000_000;
         learner.Stores.Options.BeforeCall = static call => _ = call == StoreCall.Write ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
 
-        cluster.Run(TimeSpan.FromMinutes(5));
-        learner.Traced.Count(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted).Should().Be(1);
-        Failures(leader).Should().BeInRange(5, 10);
+        cluster.Run(TimeSpan.FromMinutes(10));
+        learner.Traced.Count(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted).Should().Be(4, "it pauses for 15 s, one minute, four, and sixteen");
+        Failures(leader).Should().BeInRange(4, 8, "one more offer may come before the leader hears of a pause");
+        learner.Status.Withdrawal.Should().Be(Withdrawal.ForDisk);
 
         MakeSpace(learner);
         learner.Disk.CapacityBytes *= 2;
         cluster.Run(TimeSpan.FromSeconds(70));
         learner.Get("k").Should().Be("after");
+        learner.Status.Withdrawal.Should().BeNull();
     }
 
     private static int Failures(TestMember member) =>

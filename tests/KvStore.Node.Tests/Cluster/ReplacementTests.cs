@@ -22,6 +22,25 @@ public sealed class ReplacementTests
         joined.Status.IsLearner.Should().BeFalse();
     }
 
+    /// <summary>As a learner that is started again unchanged, and finds out a few ticks later that it is still full.</summary>
+    [Fact]
+    public void AutoPromoted_Learner_ThatIsSoundOnlyForMoments_GetsNoVote()
+    {
+        var cluster = Published(3, seed: 1);
+        var joined = cluster.Join(Add(cluster, cluster.Leader(), replaces: MemberId.None), "m9");
+        cluster.Until(() => joined.Node is not null && joined.Status.IsPublished, "its start");
+        for (var round = 0; round < 5; round++)
+        {
+            joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Withdraw(new Withdrawal("full", TakesEntries: true))));
+            cluster.Run(TimeSpan.FromSeconds(2));
+            joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Withdraw(null)));
+            cluster.Run(TimeSpan.FromSeconds(0.4));
+        }
+
+        joined.Status.IsLearner.Should().BeTrue();
+        UntilMembers(cluster, [.. cluster.Members.Select(member => member.Id)]);
+    }
+
     /// <summary>The one that is replaced leads, follows, or is dead.</summary>
     [Theory]
     [InlineData("leader", 2)]

@@ -21,6 +21,7 @@ class Member:
     peer_urls: list[str]
     client_urls: list[str]
     is_learner: bool
+    is_read_replica: bool
 
     def __str__(self) -> str:
         return self.name or f"the member at {self.peer_urls[0]}"
@@ -38,7 +39,8 @@ class Cluster:
         listed = self._list(list(dict.fromkeys(endpoints)))
         self.id: int = listed["header"]["cluster_id"]
         self.members = [
-            Member(member["ID"], member.get("name", ""), member["peerURLs"], member.get("clientURLs", []), member.get("isLearner", False))
+            Member(member["ID"], member.get("name", ""), member["peerURLs"], member.get("clientURLs", []), member.get("isLearner", False),
+                   member.get("isReadReplica", False))
             for member in listed["members"]]
 
     def _list(self, endpoints: list[str]) -> Any:

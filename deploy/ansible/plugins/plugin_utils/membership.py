@@ -89,6 +89,8 @@ def plan_replace(site: Site) -> dict[str, Any]:
     old, new = site.host(site.text("kvstore_old")), site.host(site.text("kvstore_new"))
     site.check_machines([new])
     cluster = Cluster(site)
+    if (present := cluster.member_of(old)) is not None and present.is_read_replica:
+        raise Failure(f"{old.name} is a read replica, and its successor would vote; use `kvctl cluster remove` and `kvctl cluster add --read-replica`")
     if old == new:
         return _plan_in_place(site, cluster, new)
     _check_newcomer(cluster, new)

@@ -9,12 +9,21 @@ internal static class NonVoterSetup
 {
     public static void Attach(NonVoterGuard guard, ServerOptions options, ILogger logger)
     {
-        var mark = Path.Combine(NodeSetup.AsGiven(options).MemberDirectory, "differs");
+        var mark = NodeSetup.AsGiven(options).DiffersMark;
         guard.HasOtherData = File.Exists(mark);
+        if (guard.HasOtherData && options.Maintenance.ForcesNewCluster)
+            logger.Warn("the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup");
         guard.OnOtherData = () =>
         {
-            File.WriteAllText(mark, "The leader has found that this member's data differs from the voters'.\n");
-            FileNames.Sync(mark);
+            try
+            {
+                File.WriteAllText(mark, "The leader has found that this member's data differs from the voters'.\n");
+                FileNames.Sync(mark);
+            }
+            catch (IOException failed)
+            {
+                logger.Fail(failed, "cannot record that this member's data differs; do not start it again with this data");
+            }
         };
         guard.OnChanged = withdrawal =>
         {

@@ -346,7 +346,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             _status.HeartbeatsLate++;
         var passed = now - _now;
         _now = now;
-        _status.Withdrawal = _raft.Membership.IsLearner(_self) ? _withdrawal : null;
+        // Before its first snapshot, a new member is not in its own membership.
+        _status.Withdrawal = _raft.Membership.IsVoter(_self) ? null : _withdrawal ?? (_vitals.LacksDisk ? Withdrawal.ForDisk : null);
         _raft.Fitness = _status.Withdrawal is null ? _vitals.Fitness : Fitness.Sick;
         _raft.TakesNoEntries = _status.Withdrawal is { TakesEntries: false };
         _raft.Tick();

@@ -13,24 +13,29 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// <summary>After this many failed transfers, the change itself removes the leader (RAFT-16).</summary>
     private const int HandOversMax = 3;
 
-    private readonly Dictionary<MemberId, int> _startedTicks = [];
+    private readonly Dictionary<MemberId, int> _soundTicks = [];
     private int _handOvers;
 
     /// <summary>The promotion to propose now, or null. If raft refuses it because an earlier change is not applied, the next call returns it again.</summary>
     public MembershipRequest? Next(MemberTable members)
     {
         if (raft.Role != RaftRole.Leader)
+        {
             _handOvers = 0;
+            _soundTicks.Clear();
+        }
+
         if (raft.Role != RaftRole.Leader || raft.IsTransferring || raft.Membership.IsJoint)
             return null;
         foreach (var member in members.Members)
         {
             if (!member.IsLearner || !member.AutoPromote || !member.IsStarted)
                 continue;
-            // A learner that has just applied more than it can hold needs a few ticks to say so.
-            if ((_startedTicks[member.Id] = Math.Min(_startedTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)) < options.ElectionTicks)
-                continue;
+            // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is sick.
             var health = ClusterHealth.Of(raft, self)!;
+            _soundTicks[member.Id] = health.IsActive(member.Id) ? Math.Min(_soundTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks) : 0;
+            if (_soundTicks[member.Id] < options.ElectionTicks)
+                continue;
             var promotion = MembershipQueue.WithReplaced(new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id }, members);
             if (health.Lag(member.Id) > options.AutoPromoteLagEntriesMax || MembershipRules.Check(promotion, members, health, options) is not null)
                 continue;

@@ -38,6 +38,9 @@ internal sealed class Vitals
             _timers[i] = new StallTimer(options, options.ElectionTimeout * ((StallKind)i == StallKind.Snapshot ? SnapshotTimeouts - 1 : 0));
     }
 
+    /// <summary>Set by <see cref="SnapshotRoom"/> while a learner pauses after a snapshot that did not fit.</summary>
+    public bool LacksDisk { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     public WorkMeter Consensus { get; } = new();
 
     public WorkMeter Log { get; } = new();

@@ -6,4 +6,8 @@ namespace KvStore.Node;
 /// </summary>
 /// <param name="Reason">For the operator, with the way out.</param>
 /// <param name="TakesEntries">True if it goes on following the log, which may end the cause.</param>
-public sealed record Withdrawal(string Reason, bool TakesEntries);
+public sealed record Withdrawal(string Reason, bool TakesEntries)
+{
+    /// <summary>The node finds this cause itself; its host tells it the others.</summary>
+    public static Withdrawal ForDisk { get; } = new("the leader's snapshot does not fit on its disk: free space there, or enlarge the disk", TakesEntries: true);
+}

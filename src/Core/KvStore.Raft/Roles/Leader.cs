@@ -308,10 +308,11 @@ internal sealed class Leader(RaftCore core) : IRole
             return;
         Flush();
         // The member with the longest log can win an election at once. Safety does not depend on this message.
+        (ulong, int) Rank(Progress peer) => (peer.Match.Value, core.Options.PriorityOf(peer.Member));
         Progress? successor = null;
         foreach (var peer in _peers.All)
         {
-            if (!peer.IsLearner && peer.Fitness != Fitness.Sick && peer.CommitKnown >= index && (successor is null || peer.Match > successor.Match))
+            if (!peer.IsLearner && peer.Fitness != Fitness.Sick && peer.CommitKnown >= index && (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0))
                 successor = peer;
         }
 

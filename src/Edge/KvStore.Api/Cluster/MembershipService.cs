@@ -50,7 +50,8 @@ internal sealed class MembershipService(
         var known = Find();
         if (known is null && (urls is null || !request.IsReadReplica))
             throw EtcdErrors.MemberNotFound.ToException();
-        if (known?.IsReadReplica == request.IsReadReplica)
+        // A member that joined with an older release lacks the mark, so marking by ID is proposed again.
+        if (known?.IsReadReplica == request.IsReadReplica && (urls is not null || !request.IsReadReplica))
             return Response(known);
         if (known is { IsLearner: false })
             throw (urls is null ? KvStoreErrors.OnlyLearnersAreReplicas : EtcdErrors.PeerUrlExists).ToException();

@@ -12,7 +12,7 @@ namespace KvStore.Api;
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
 {
     // The search for the record is made once for each learner. Both checks use this.
-    private readonly ConcurrentDictionary<MemberId, bool> _told = [];
+    private readonly ConcurrentDictionary<MemberId, bool> _searched = [];
     private Revision _checkedCompaction;
 
     /// <summary>Called for a member without a vote that differs. It withdraws, and no alarm is raised.</summary>
@@ -65,25 +65,30 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         var verdict = await CompareAsync(atCompaction, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
         var (compared, others) = ((verdict?.States.Count ?? 1) - 1, node.Status.Members.Count - 1);
-        // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
-        // It counts as done only if another member could be compared, or if there is none.
-        if (atCompaction && verdict is { Corrupt: not [{ IsNone: true }] } && (compared > 0 || others == 0))
-            _checkedCompaction = verdict.Revision;
         // The alarms come first, because the search for the records takes time.
-        var (raised, told) = (new List<MemberId>(), new List<MemberId>());
+        var (raised, differing, areAllTold) = (new List<MemberId>(), new List<MemberId>(), true);
         foreach (var corrupt in verdict?.Corrupt ?? [])
         {
             if (corrupt.IsNone && !verdict!.DoVotersDiffer)
                 continue;
             if (comparison.CanWithdraw(corrupt))
-                told.AddRange(await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false) && _told.TryAdd(corrupt, true) ? [corrupt] : []);
+            {
+                areAllTold &= await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false);
+                differing.Add(corrupt);
+            }
             else if (!node.Applied.IsNamedCorrupt(corrupt) && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
+            {
                 raised.Add(corrupt);
+            }
         }
 
+        // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
+        // It counts as done only if another member could be compared, or if there is none.
+        if (atCompaction && areAllTold && verdict is { Corrupt: not [{ IsNone: true }] } && (compared > 0 || others == 0))
+            _checkedCompaction = verdict.Revision;
         foreach (var corrupt in raised)
             OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));
-        foreach (var learner in told)
+        foreach (var learner in differing.Where(learner => _searched.TryAdd(learner, true)))
             OnLearnerDiffers?.Invoke(learner, await comparison.FindAsync(verdict!, learner, stopping).ConfigureAwait(false));
         OnChecked?.Invoke(new CorruptionCheckRun(atCompaction, verdict?.Revision ?? Revision.Zero, compared, Math.Max(others - compared, 0), time.GetElapsedTime(started)));
     }

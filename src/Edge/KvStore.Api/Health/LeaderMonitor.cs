@@ -1,5 +1,6 @@
 using KvStore.Grpc.Server;
 using KvStore.Node;
+using KvStore.Protocol;
 
 namespace KvStore.Api;
 
@@ -24,6 +25,7 @@ public sealed class LeaderMonitor : IDisposable
     private ITimer? _timer;
     private CancellationTokenSource _lost = new();
     private CancellationTokenSource _lostForRenewals = new();
+    private CancellationTokenSource _withdrawn = new();
     private int _misses;
     private int _isLooking;
 
@@ -63,17 +65,21 @@ public sealed class LeaderMonitor : IDisposable
         _timer?.Dispose();
         _lost.Dispose();
         _lostForRenewals.Dispose();
+        _withdrawn.Dispose();
     }
 
     /// <summary>Whether a new call that requires a leader is accepted.</summary>
     internal bool Admits(GrpcCall call) => HasLeaderSoon && !(call.Method.Path == KeepAlivePath ? IsLeftBehind : Hangs);
 
-    /// <summary>The token of a stream. It is cancelled with the call, and when the leader is lost if the client requires one.</summary>
+    /// <summary>The token of a stream. It is cancelled with the call, when the member withdraws, and when the leader is lost if the client requires one.</summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
-        leaderLost = RequestRules.WantsLeader(call) ? LeaderLost(call) : CancellationToken.None;
+        leaderLost = RequestRules.WantsLeader(call) || _node.Status.IsLearner ? LeaderLost(call) : CancellationToken.None;
         return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, leaderLost);
     }
+
+    /// <summary>The error of a stream that this monitor has ended.</summary>
+    internal EtcdError Cause => _node.Status.Withdrawal is { } withdrawal ? new(GrpcCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason) : EtcdErrors.NoLeader;
 
     /// <summary>Waits for the task. False if the next leader is overdue first, which is checked once per tick.</summary>
     internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
@@ -94,16 +100,22 @@ public sealed class LeaderMonitor : IDisposable
         // The timer starts with the first client that requires a leader, because most members never have one.
         if (Interlocked.Exchange(ref _isLooking, 1) == 0)
             _timer = _options.Time.CreateTimer(static monitor => ((LeaderMonitor)monitor!).Look(), this, _options.ElectionTimeout, _options.ElectionTimeout);
+        if (!RequestRules.WantsLeader(call))
+            return Volatile.Read(ref _withdrawn).Token;
         return (call.Method.Path == KeepAlivePath ? Volatile.Read(ref _lostForRenewals) : Volatile.Read(ref _lost)).Token;
     }
 
     private void Look()
     {
-        // A member that has withdrawn may get no more entries, so its streams would fall silent.
-        _misses = _node.Status is { HasLeader: true, Withdrawal: null } ? 0 : _misses + 1;
-        if (_misses >= MissesMax || Hangs)
+        var status = _node.Status;
+        _misses = status.HasLeader ? 0 : _misses + 1;
+        // The streams of a member that has withdrawn would fall silent, or deliver wrong data.
+        var hasWithdrawn = status.Withdrawal is not null;
+        if (hasWithdrawn)
+            Interlocked.Exchange(ref _withdrawn, new CancellationTokenSource()).Cancel();
+        if (_misses >= MissesMax || hasWithdrawn || Hangs)
             Interlocked.Exchange(ref _lost, new CancellationTokenSource()).Cancel();
-        if (_misses >= MissesMax || IsLeftBehind)
+        if (_misses >= MissesMax || hasWithdrawn || IsLeftBehind)
             Interlocked.Exchange(ref _lostForRenewals, new CancellationTokenSource()).Cancel();
     }
 }

@@ -1,5 +1,6 @@
 using KvStore.Node;
 using KvStore.Primitives;
+using KvStore.Protocol;
 using KvStore.StateMachine;
 
 namespace KvStore.Api;
@@ -16,14 +17,14 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     /// <summary>Above its share, the index takes the heap that the member needs for its work. Up to here, it waits for a compaction.</summary>
     private const double FillMax = 1.25;
 
-    private static readonly Withdrawal _differs = new("its data differs from the voters': remove it, and add it again with an empty data directory", TakesEntries: true);
+    private static readonly Withdrawal _differs = new(KvStoreErrors.DataDiffers + ": remove it, and add it as before, with an empty data directory", TakesEntries: true);
     private static readonly Withdrawal _full = new("the keys do not fit into its memory: compact, delete keys, or raise its memory limit", TakesEntries: true);
     private static readonly Withdrawal _overfull = new("the keys do not fit into its memory, so it takes no more changes: raise its memory limit", TakesEntries: false);
 
     private volatile bool _hasOtherData;
     private Withdrawal? _shown;
 
-    /// <summary>Called when the leader says that this member's data differs. Keep that for the next start, and set <see cref="HasOtherData"/> then.</summary>
+    /// <summary>Called whenever the leader says that this member's data differs. Keep that for the next start, and set <see cref="HasOtherData"/> then.</summary>
     public Action? OnOtherData { get; set; }
 
     /// <summary>Called with null when the member serves again.</summary>
@@ -36,7 +37,7 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     {
         var status = node.Status;
         var wanted = !status.IsLearner ? null : keys.Fill > FillMax ? _overfull : HasOtherData ? _differs : keys.IsFull ? _full : null;
-        if (wanted != status.Withdrawal)
+        if (wanted != (status.Withdrawal == Withdrawal.ForDisk ? null : status.Withdrawal))
             node.TryAsk(RequestId.None, new NodeRequest.Withdraw(wanted));
         if (status.Withdrawal != _shown)
             OnChanged?.Invoke(_shown = status.Withdrawal);
@@ -44,12 +45,8 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
 
     internal Reply AnswerDiffers()
     {
-        if (!HasOtherData)
-        {
-            HasOtherData = true;
-            OnOtherData?.Invoke();
-        }
-
+        HasOtherData = true;
+        OnOtherData?.Invoke();
         return default;
     }
 }

@@ -117,7 +117,7 @@ internal sealed class LeaseService(
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)
         {
-            throw EtcdErrors.NoLeader.ToException();
+            throw leaders.Cause.ToException();
         }
     }
 

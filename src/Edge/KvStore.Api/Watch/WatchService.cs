@@ -35,7 +35,7 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)
         {
-            throw EtcdErrors.NoLeader.ToException();
+            throw leaders.Cause.ToException();
         }
         finally
         {

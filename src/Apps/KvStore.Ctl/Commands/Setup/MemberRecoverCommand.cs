@@ -37,6 +37,8 @@ internal static class MemberRecoverCommand
             using var copy = new WorkingCopy(own);
             using var data = Open(files, copy, own);
             call.Errors.Write(GoText.Of(Describe(data)));
+            if (File.Exists(given.DiffersMark))
+                call.Errors.Write("warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n");
             if (data.IsUnusedRestore)
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);

@@ -15,7 +15,7 @@ internal sealed class SnapshotReceiver(
     private IncomingSnapshot? _incoming;
     private (MemberId From, ulong Id) _complete;
 
-    public bool HasWork => _incoming is not null;
+    public bool HasWork => _incoming is not null || room.IsPausing;
 
     /// <summary>While this is set, a store from its source is taken even if it is older than this member's, and raft does not hear of it.</summary>
     public StoreRepair? Repair { get; set; }
@@ -47,6 +47,7 @@ internal sealed class SnapshotReceiver(
 
     public void Tick(Instant now, LogIndex applied)
     {
+        room.Tick(now, applied);
         if (_incoming is not { } incoming || !IsStalled(incoming, now))
             return;
         // A repair can ask another member instead, and the log of another leader may have made the snapshot needless.
@@ -97,7 +98,7 @@ internal sealed class SnapshotReceiver(
         }
 
         Abandon("replaced by a later snapshot");
-        if (!room.TryBegin(manifest, now))
+        if (!room.TryBegin(manifest))
         {
             Refuse(from, manifest.Id, CatchUpProblem.MemberDiskFull);
             return;

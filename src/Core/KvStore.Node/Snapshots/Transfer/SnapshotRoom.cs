@@ -4,26 +4,48 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. A voter goes on trying, because the
-/// cluster needs it. Owned by the Background lane.
+/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It withdraws meanwhile, so the leader sends
+/// none. A voter goes on trying, because the cluster needs it. Owned by the Background lane.
 /// </summary>
-internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSystem files)
+internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSystem files, Vitals vitals)
 {
-    /// <summary>The cluster's data may have shrunk by then.</summary>
-    private static readonly TimeSpan _memory = TimeSpan.FromHours(1);
+    /// <summary>The pause grows fourfold so often: to about an hour.</summary>
+    private const int GrowthsMax = 4;
 
-    private long _freeAtStart;
-    private Instant? _failedAt;
+    /// <summary>Another program may have filled the disk for a moment, or the cluster's data may shrink.</summary>
+    private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(15);
 
-    /// <summary>False if the disk has not gained a tenth since a snapshot did not fit.</summary>
-    public bool TryBegin(SnapshotPart.Manifest manifest, Instant now)
+    private (LogIndex Index, bool IsForLearner, long FreeBytes) _attempt;
+    private Instant _notBefore;
+    private int _failures;
+
+    public bool IsPausing => vitals.LacksDisk;
+
+    private long FreeBytes => files.SpaceOf(options.StoreDirectory).FreeBytes;
+
+    public bool TryBegin(SnapshotPart.Manifest manifest)
     {
-        var free = files.SpaceOf(options.StoreDirectory).FreeBytes;
-        if (_failedAt is { } failed && now - failed < _memory && manifest.Snapshot.Membership.IsLearner(self) && free - _freeAtStart <= _freeAtStart / 10)
+        var isForLearner = manifest.Snapshot.Membership.IsLearner(self);
+        if (IsPausing && isForLearner)
             return false;
-        (_freeAtStart, _failedAt) = (free, null);
+        _attempt = (manifest.Snapshot.Index, isForLearner, FreeBytes);
         return true;
     }
 
-    public void OnFull(Instant now) => _failedAt = now;
+    public void OnFull(Instant now)
+    {
+        if (!_attempt.IsForLearner)
+            return;
+        _notBefore = now + (_firstPause * (1 << (2 * Math.Min(_failures++, GrowthsMax))));
+        vitals.LacksDisk = true;
+    }
+
+    /// <summary>The pause ends early if the disk gains a tenth, or if the log has made the snapshot needless.</summary>
+    public void Tick(Instant now, LogIndex applied)
+    {
+        if (applied >= _attempt.Index)
+            _failures = 0;
+        if (IsPausing && (_failures == 0 || now >= _notBefore || FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10))
+            vitals.LacksDisk = false;
+    }
 }

@@ -156,7 +156,7 @@ internal static class MembershipChecks
 
     /// <summary>A committed entry is the same on every member, so the member that knows of the most has the most.</summary>
     private static string MostAdvanced(ExaminedCluster cluster) => cluster.Readings
-        .Where(static reading => reading.Status?.Errors.Any(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)) == false)
+        .Where(static reading => reading.Status?.Errors.Any(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix + KvStoreErrors.DataDiffers, StringComparison.Ordinal)) == false)
         .MaxBy(static reading => reading.Status!.RaftIndex) is { Status: { } status } best
         ? FormattableString.Invariant($" Of the members that answer, {cluster.NameOf(best)} is the most advanced, at revision {status.Header.Revision}.")
         : "";

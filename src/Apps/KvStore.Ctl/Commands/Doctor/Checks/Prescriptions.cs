@@ -91,7 +91,7 @@ internal sealed partial class Prescriptions
     public string Rejoin(Member member) => _installation switch
     {
         Installation.Chart => $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
-        Installation.Package => $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
+        Installation.Package when !member.IsLearner => $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
             + $"Without the cluster's folder, {AddAgain(member)}",
         _ => AddAgain(member),
     };
