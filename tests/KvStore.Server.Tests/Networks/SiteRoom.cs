@@ -57,7 +57,8 @@ internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] mach
         Start(machine, "bash", ["-c", $"PATH={Path.GetDirectoryName(Checkout.Ctl)}:$PATH; . cluster/kvctl.env\n{commands}"]).Process;
 
     /// <summary>Repeats a condition for two minutes at most.</summary>
-    public Task UntilAsync(int machine, string condition) => ShellAsync(machine, $"until {{ {condition}; }} > /dev/null; do [ $SECONDS -lt 120 ]; sleep 0.2; done");
+    public Task UntilAsync(int machine, string condition) =>
+        ShellAsync(machine, $"until last=$({condition}); do [ $SECONDS -lt 120 ] || {{ echo \"$last\"; exit 1; }}; sleep 0.2; done");
 
     [GeneratedRegex(@"^```sh (\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Fence();

@@ -162,7 +162,9 @@ public sealed class SiteTests(ITestOutputHelper output)
               --tls-cert-file=m22.crt --tls-private-key-file=m22.key --client-ca-file=ca.crt --service-account-key-file=m22.key \
               --service-account-signing-key-file=m22.key --service-account-issuer=https://localhost --service-cluster-ip-range=192.168.0.0/24
             """);
-        await room.UntilAsync(22, $"{Kubectl} create configmap before 2>&1");
+        // An API server that loses its store before it has finished starting ends itself.
+        await room.UntilAsync(22, $"{Kubectl} get --raw /readyz 2>&1");
+        await room.ShellAsync(22, $"{Kubectl} create configmap before");
         return server;
     }
 
@@ -171,7 +173,8 @@ public sealed class SiteTests(ITestOutputHelper output)
     {
         if (server is null)
             return;
-        await room.UntilAsync(22, $"{Kubectl} create configmap after 2>&1");
+        // A write that timed out may have happened.
+        await room.UntilAsync(22, $"{Kubectl} create configmap after 2>&1 || {Kubectl} get configmap after 2>&1");
         await room.UntilAsync(22, $"{Kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'");
         server.HasExited.Should().BeFalse(server.Errors);
     }
