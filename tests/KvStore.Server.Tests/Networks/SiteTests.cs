@@ -99,7 +99,8 @@ public sealed class SiteTests(ITestOutputHelper output)
         _ = room.StartAsync(21);
         await room.UntilAsync(21, $"KVCTL_ENDPOINTS={EndpointsOf(21)} kvctl endpoint status");
 
-        (await room.BlockAsync(21, "best-replica", "set +e; KVCTL_COMMAND_TIMEOUT=3s; trap 'exit 0' EXIT")).Should().Contain("m22 is the most advanced");
+        (await room.BlockAsync(21, "best-replica", "set +e; KVCTL_COMMAND_TIMEOUT=3s; trap 'exit 0' EXIT"))
+            .Should().Contain("m22 is the most advanced").And.Contain("operate/sites.md#continue-there-after-a-disaster");
         await Task.WhenAll(room.Members[21].KillAsync(), room.Members[22].TerminateAsync());
         await room.OnMemberAsync(22, OperationsGuide.Block("quorum-lost"));
         await room.StartAsync(22);

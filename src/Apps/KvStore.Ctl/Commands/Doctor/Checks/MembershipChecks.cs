@@ -140,7 +140,10 @@ internal static class MembershipChecks
             yield return new(Ailment.QuorumAtRisk, Severity.Critical, Member: null,
                 $"{up} of {voters} voting members are {(silent < majority ? "" : "known to be ")}up, and writes need {majority}. {outlook}",
                 "Bring the missing members back first, and stop no other member."
-                + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}{MostAdvanced(cluster)}" : ""));
+                + (up < majority ? $" Only if a majority has lost its data, {cluster.Advice.Recover}{MostAdvanced(cluster)}" : "")
+                + (up < majority && cluster.Members.Any(static member => member is { HasAnswered: true, Member.IsReadReplica: true })
+                    ? " If the voters' site is lost, follow operate/sites.md#continue-there-after-a-disaster instead."
+                    : ""));
         }
 
         // Without a majority, the members cannot be changed.
