@@ -33,7 +33,7 @@ public sealed class LaterEtcdTests : IDisposable
         string[] names = ["a", "b", "c"];
         foreach (var (i, name) in names.Index())
         {
-            (await RunAsync(Checkout.Ctl, "takeover", "check", "--data-dir", _folder.Combine(name))).Should().Contain($": etcd {release[..3]}, ");
+            (await RunAsync(Checkout.Ctl, "takeover", "check", "--data-dir", _folder.Combine(name))).Should().Contain($": cluster version {release[..3]}, ");
             await MoveToPortsAsync(name, ports);
             Start(name, name, PeerUrl(i, ports));
         }

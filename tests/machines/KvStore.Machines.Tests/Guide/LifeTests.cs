@@ -22,8 +22,10 @@ public sealed class LifeTests(Releases releases)
             sed s/=hourly/=minutely/ /usr/lib/systemd/system/kvstore-backup.timer > /etc/systemd/system/kvstore-backup.timer
             systemctl daemon-reload; systemctl restart kvstore-backup.timer
             """);
-        await room.RunBlockAsync("cert-client", "NAME=shop");
-        (await room.FailAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key get k")).Should().Contain("permission denied");
+        await room.RunBlockAsync("cert-client", "NAME=guest");
+        (await room.FailAsync("kvctl --cert cluster/guest.crt --key cluster/guest.key get k")).Should().Contain("permission denied");
+        await room.RunBlockAsync("application-user");
+        (await room.ShellAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key put /shop/k v")).Should().Be("OK\n");
         await room.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
         (await room.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third")).Should().Contain("backups/kvstore-");
         await room.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
