@@ -33,6 +33,8 @@ public sealed class RestoreTests : IDisposable
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>
             {
+                // A restore takes its revision from the clock, in whole seconds. Only a test can make two in one second.
+                await _machine.ShellAsync($"until [ $(date +%s)000000 -gt {seen} ]; do sleep 0.05; done");
                 var result = await _machine.PasteAsync($"BACKUP={backup}\n{restore}");
                 result.ExitCode.Should().Be(0, result.ToString());
                 events.Take();
