@@ -92,6 +92,29 @@ public sealed class SnapshotLinkTests
         other.Get("k7").Should().Be(scene.Leader.Get("k7"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void SlowSnapshot_ForAMemberWithoutAVote_GivesWayToThatOfAVoter(bool isReadReplica)
+    {
+        var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1, StrictReconfigCheck = false });
+        scene.Write(100, () => scene.Noise(10_000));
+        var added = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], IsReadReplica = isReadReplica };
+        scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Call((node, id) => node.TryAsk(id, added)));
+        (scene.Link.SlowOnlyTo, scene.Link.BytesPerSecond) = (added.Member, 20_000);
+        var far = scene.Cluster.Join(added.Member, "m9");
+        scene.UntilSent(100_000);
+
+        scene.Late.Start();
+        scene.Cluster.Run(TimeSpan.FromSeconds(5));
+        scene.Late.Status.AppliedIndex.Should().Be(scene.Leader.Status.AppliedIndex);
+        far.Status.AppliedIndex.Should().Be(LogIndex.Zero);
+
+        scene.Link.BytesPerSecond = 1_000_000;
+        scene.UntilCaughtUp();
+        scene.Count(TraceKind.SnapshotSendStarted).Should().Be(3);
+    }
+
     /// <summary>The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so on.</summary>
     [Fact]
     public void Leader_ElectedAgainMidway_SendsOneMoreSnapshot()

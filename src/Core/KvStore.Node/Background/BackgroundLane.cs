@@ -94,7 +94,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 OnApplied(applied);
                 break;
             case BackgroundMessage.SendSnapshot send:
-                _sender.Begin(send.To, send.Term, _store.Store, _now);
+                _sender.Begin(send, _store.Store, _now);
                 break;
             case BackgroundMessage.SnapshotFrame frame:
                 if (!_sender.OnPart(frame.From, frame.Part, _now))
@@ -130,7 +130,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 _hashes.Add(id, hash);
                 break;
             case NodeRequest.SendStore send:
-                _sender.Begin(send.To, send.Term, _store.Store, _now);
+                _sender.Begin(new BackgroundMessage.SendSnapshot(send.To, send.Term, SnapshotRank.Voter), _store.Store, _now);
                 break;
             case NodeRequest.ExpectStore expect:
                 _receiver.Repair = expect.Repair;

@@ -15,7 +15,7 @@ internal abstract record BackgroundMessage
     public sealed record Applied(LogIndex Index, long Bytes) : BackgroundMessage;
 
     /// <summary>A peer needs a snapshot. Answer once with SnapshotSendFinished. The term is the leader's.</summary>
-    public sealed record SendSnapshot(MemberId To, Term Term) : BackgroundMessage;
+    public sealed record SendSnapshot(MemberId To, Term Term, SnapshotRank Rank) : BackgroundMessage;
 
     /// <summary>A part of a snapshot, or an answer, from a peer.</summary>
     public sealed record SnapshotFrame(MemberId From, SnapshotPart Part) : BackgroundMessage;

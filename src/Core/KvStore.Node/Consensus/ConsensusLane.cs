@@ -495,7 +495,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         foreach (var peer in ready.SnapshotsToSend)
         {
             _retention.OnSnapshotBegun(peer);
-            _to.Background.Post(new BackgroundMessage.SendSnapshot(peer, _raft.Term));
+            _to.Background.Post(new BackgroundMessage.SendSnapshot(peer, _raft.Term, SnapshotSender.RankOf(_peers.Members.Find(peer))));
         }
     }
 

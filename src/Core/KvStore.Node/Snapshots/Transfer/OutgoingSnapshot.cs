@@ -12,7 +12,6 @@ internal sealed class OutgoingSnapshot : IDisposable
 {
     private readonly NodeOptions _options;
     private readonly PeerSender _sender;
-    private readonly Term _term;
     private readonly IOrderedStore _store;
     private readonly IStoreScan _scan;
     private readonly Queue<(SnapshotPart.Chunk Chunk, Instant MadeAt)> _window = new();
@@ -31,12 +30,11 @@ internal sealed class OutgoingSnapshot : IDisposable
     private Instant? _lastProgress;
     private Instant? _lastSent;
 
-    public OutgoingSnapshot(ulong id, MemberId to, Term term, string path, IOrderedStore store, NodeOptions options, PeerSender sender)
+    public OutgoingSnapshot(ulong id, BackgroundMessage.SendSnapshot request, string path, IOrderedStore store, NodeOptions options, PeerSender sender)
     {
         Id = id;
-        To = to;
+        Request = request;
         Path = path;
-        _term = term;
         _store = store;
         _options = options;
         _sender = sender;
@@ -48,7 +46,9 @@ internal sealed class OutgoingSnapshot : IDisposable
 
     public ulong Id { get; }
 
-    public MemberId To { get; }
+    public BackgroundMessage.SendSnapshot Request { get; }
+
+    public MemberId To => Request.To;
 
     public string Path { get; }
 
@@ -100,7 +100,7 @@ internal sealed class OutgoingSnapshot : IDisposable
             return;
         if (!_isAccepted)
         {
-            if (_lastSent is null && _sender.Send(To, new SnapshotPart.Manifest(Id, Snapshot, _term)))
+            if (_lastSent is null && _sender.Send(To, new SnapshotPart.Manifest(Id, Snapshot, Request.Term)))
                 _lastSent = now;
             return;
         }

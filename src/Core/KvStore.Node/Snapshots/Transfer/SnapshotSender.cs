@@ -8,29 +8,33 @@ namespace KvStore.Node;
 /// Sends the leader's snapshots: a few at a time, while other requests wait. A request replaces an earlier one for the same member, and only
 /// the last one is answered: raft would take the failure of the earlier one for that of the later one.
 /// </summary>
+/// <remarks>If all places are taken, a transfer gives way to a member of a better <see cref="SnapshotRank"/>, and begins anew later.</remarks>
 internal sealed class SnapshotSender(
     NodeOptions options, MemberId self, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace, ulong firstId)
 {
     /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
     private const int FullsMax = 6;
 
-    private readonly List<(MemberId To, Term Term)> _waiting = [];
+    private readonly List<BackgroundMessage.SendSnapshot> _waiting = [];
     private readonly SortedDictionary<MemberId, (Instant Due, int Fulls)> _notBefore = [];
     private readonly List<OutgoingSnapshot> _active = [];
     private ulong _id = firstId;
 
     public bool HasWork => _waiting.Count + _active.Count > 0;
 
-    public void Begin(MemberId to, Term term, IOrderedStore store, Instant now)
+    public static SnapshotRank RankOf(Member? member) => member switch
     {
-        _waiting.RemoveAll(request => request.To == to);
-        if (_active.Find(outgoing => outgoing.To == to) is { } earlier)
-        {
-            Discard(earlier);
-            trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, earlier.Snapshot.Index.Value, Detail: "replaced by a later snapshot"));
-        }
+        { IsReadReplica: true } => SnapshotRank.ReadReplica,
+        { IsLearner: true } => SnapshotRank.Learner,
+        _ => SnapshotRank.Voter,
+    };
 
-        _waiting.Add((to, term));
+    public void Begin(BackgroundMessage.SendSnapshot request, IOrderedStore store, Instant now)
+    {
+        _waiting.RemoveAll(earlier => earlier.To == request.To);
+        if (_active.Find(outgoing => outgoing.To == request.To) is { } replaced)
+            Interrupt(replaced, "replaced by a later snapshot");
+        _waiting.Add(request);
         Start(store, now);
     }
 
@@ -81,16 +85,9 @@ internal sealed class SnapshotSender(
 
     private void Start(IOrderedStore store, Instant now)
     {
-        for (var i = 0; i < _waiting.Count && _active.Count < options.SnapshotSendsMax;)
+        while (NextDue(now) is { To: var to } request && TryMakePlace(request.Rank))
         {
-            var (to, term) = _waiting[i];
-            if (_notBefore.TryGetValue(to, out var due) && now < due.Due)
-            {
-                i++;
-                continue;
-            }
-
-            _waiting.RemoveAt(i);
+            _waiting.Remove(request);
             // C15: the receiver would get the same fault, and the two could then outvote a sound member.
             if (AlarmTable.Suspects(AlarmTable.Load(store).Alarms, self))
             {
@@ -105,10 +102,41 @@ internal sealed class SnapshotSender(
                 continue;
             }
 
-            var outgoing = new OutgoingSnapshot(++_id, to, term, copy.Path, copy.Store, options, sender);
+            var outgoing = new OutgoingSnapshot(++_id, request, copy.Path, copy.Store, options, sender);
             trace.Emit(new TraceEvent(TraceKind.SnapshotSendStarted, to.Value, outgoing.Snapshot.Index.Value));
             _active.Add(outgoing);
         }
+    }
+
+    private BackgroundMessage.SendSnapshot? NextDue(Instant now)
+    {
+        BackgroundMessage.SendSnapshot? next = null;
+        foreach (var request in _waiting)
+        {
+            var isDue = !_notBefore.TryGetValue(request.To, out var pause) || now >= pause.Due;
+            if (isDue && (next is null || request.Rank < next.Rank))
+                next = request;
+        }
+
+        return next;
+    }
+
+    private bool TryMakePlace(SnapshotRank rank)
+    {
+        if (_active.Count < options.SnapshotSendsMax)
+            return true;
+        // The one that began last loses the least.
+        if (_active.FindLast(outgoing => outgoing.Request.Rank > rank && outgoing.Outcome is null) is not { } lesser)
+            return false;
+        Interrupt(lesser, "a member that the cluster needs more gets its snapshot first");
+        _waiting.Add(lesser.Request);
+        return true;
+    }
+
+    private void Interrupt(OutgoingSnapshot outgoing, string why)
+    {
+        Discard(outgoing);
+        trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, outgoing.To.Value, outgoing.Snapshot.Index.Value, Detail: why));
     }
 
     private void Discard(OutgoingSnapshot outgoing)
@@ -129,4 +157,12 @@ internal sealed class SnapshotSender(
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }
+}
+
+/// <summary>How much the cluster needs a member, the most first. A learner may be a voter's successor.</summary>
+internal enum SnapshotRank
+{
+    Voter,
+    Learner,
+    ReadReplica,
 }
