@@ -60,6 +60,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         (await RefusalAsync(replica, "member", "promote", id)).Should().Contain("a read replica is not promoted");
         (await RefusalAsync(Voter, "member", "replace", "m1", PeerUrl(replica))).Should().Contain("a read replica is not promoted");
         await RunAsync(Voter, "member", "update", id, "--read-replica=false");
+        await RunAsync(Voter, "member", "update", id, "--read-replica");
+        (await RefusalAsync(Voter, "member", "promote", id)).Should().Contain("a read replica is not promoted");
+        await RunAsync(Voter, "member", "update", id, "--read-replica=false");
         await RunAsync(Voter, "member", "promote", id);
         (await RefusalAsync(Voter, "member", "update", id, "--read-replica")).Should().Contain("this member votes");
 

@@ -25,9 +25,9 @@ def bare(number):
 class StandIn(Site):
     """Member 1 leads."""
 
-    def __init__(self, folder, hosts, members=None, down=(), errors=(), **variables):
+    def __init__(self, folder, hosts, members=None, down=(), errors=(), replicas=(), **variables):
         super().__init__(hosts[0].name, hosts, {"inventory_dir": folder, **variables})
-        self.members, self.down, self.errors = members or range(1, len(hosts) + 1), down, errors
+        self.members, self.down, self.errors, self.replicas = members or range(1, len(hosts) + 1), down, errors, replicas
 
     def package(self):
         return "kvstore.deb", "1"
@@ -43,7 +43,8 @@ class StandIn(Site):
         if not answering or 2 * len(self.down) >= len(self.members):
             raise Failure("no answer")
         answer = {"header": {"cluster_id": 7, "member_id": answering[0]}, "leader": 1, "errors": self.errors, "members": [
-            {"ID": n, "name": f"m{n}", "peerURLs": [f"https://h{n}:2380"], "clientURLs": [f"https://h{n}:2379"]} for n in self.members]}
+            {"ID": n, "name": f"m{n}", "peerURLs": [f"https://h{n}:2380"], "clientURLs": [f"https://h{n}:2379"],
+             "isLearner": n in self.replicas, "isReadReplica": n in self.replicas} for n in self.members]}
         return json.dumps([{"Status": answer}] if arguments[0] == "endpoint" else answer)
 
 
@@ -72,6 +73,10 @@ class PlanTests(unittest.TestCase):
         plan = self.plan(membership.plan_remove, host(1), host(2), Host("m3", "h3", None), down=[3], kvstore_old="m3")
         self.assertEqual(plan["retire"], [])
         self.assertIn("m3 was not reached", plan["note"])
+
+    def test_read_replica_is_not_replaced_by_a_voter(self):
+        self.refuses("m4 is a read replica", membership.plan_replace, host(1), host(2), host(3), host(4), bare(5),
+                     members=[1, 2, 3, 4], replicas=[4], kvstore_old="m4", kvstore_new="m5")
 
     def test_silent_machine_is_down_but_other_errors_end_the_playbook(self):
         def machine(**survey):

@@ -105,6 +105,18 @@ public sealed class PriorityTests
         cluster.Leader().Should().BeSameAs(cluster.Members[Array.IndexOf(priorities, 2)]);
     }
 
+    [Theory]
+    [InlineData(3, 2, 1)]
+    [InlineData(3, 1, 2)]
+    public void LeaderThatIsRemoved_HandsOverToTheNextPriority(params int[] priorities)
+    {
+        var cluster = LedByTheFirst(priorities);
+        var (leader, next) = (cluster.Members[0], cluster.Members[Array.IndexOf(priorities, 2)]);
+        cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = leader.Id })));
+        cluster.Run(_second);
+        next.Status.IsLeader.Should().BeTrue();
+    }
+
     private static int Transfers(TestCluster cluster) => cluster.Members.Sum(static member => member.Traced.Count(static traced => traced.Kind == TraceKind.LeadershipTransferStarted));
 
     /// <summary>After so long that no member remembers a transfer.</summary>

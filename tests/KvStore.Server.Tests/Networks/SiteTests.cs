@@ -66,11 +66,14 @@ public sealed class SiteTests(ITestOutputHelper output)
         (Transfers() - before).Should().BeInRange(1, 2);
     }
 
-    [Fact]
-    public async Task Replicas_ServeTheirSite_AndTakeOverWithoutALoss()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Replicas_ServeTheirSite_AndTakeOverWithoutALoss(bool withKubernetes)
     {
+        Assert.SkipWhen(withKubernetes && !HasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
-        var (client, kubernetes) = (new SiteClient(room, 21, EndpointsOf(Replicas), "move"), await StartKubernetesAsync(room));
+        var (client, kubernetes) = (new SiteClient(room, 21, EndpointsOf(Replicas), "move"), withKubernetes ? await StartKubernetesAsync(room) : null);
         await client.UntilWritingAsync();
 
         foreach (var replica in Replicas)
@@ -84,14 +87,18 @@ public sealed class SiteTests(ITestOutputHelper output)
         var pause = await client.FinishAsync();
         output.WriteLine($"writes paused for {pause.TotalSeconds:0.0} s");
         pause.Should().BeLessThan(TimeSpan.FromSeconds(3));
-        await ExpectKubernetesAsync(room, kubernetes);
+        if (kubernetes is not null)
+            await ExpectKubernetesAsync(room, kubernetes);
     }
 
-    [Fact]
-    public async Task MostAdvancedReplica_IsNamed_AndContinuesAfterADisaster()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task MostAdvancedReplica_IsNamed_AndContinuesAfterADisaster(bool withKubernetes)
     {
+        Assert.SkipWhen(withKubernetes && !HasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
-        var kubernetes = await StartKubernetesAsync(room);
+        var kubernetes = withKubernetes ? await StartKubernetesAsync(room) : null;
         await Task.WhenAll(room.Members[21].KillAsync(), room.Members[23].KillAsync());
         await room.ShellAsync(11, $"export KVCTL_ENDPOINTS={EndpointsOf(22)}; kvctl put last 'only m22 has this'");
         await room.CutAsync(1);
@@ -107,7 +114,8 @@ public sealed class SiteTests(ITestOutputHelper output)
 
         (await room.ShellAsync(22, $"export KVCTL_ENDPOINTS={EndpointsOf(22)}; kvctl get last --print-value-only; kvctl member list | cut -d, -f3,6-"))
             .Should().Be("only m22 has this\n m22, false\n");
-        await ExpectKubernetesAsync(room, kubernetes);
+        if (kubernetes is not null)
+            await ExpectKubernetesAsync(room, kubernetes);
     }
 
     private static async Task<SiteRoom> FoundFiveAsync()
@@ -152,11 +160,9 @@ public sealed class SiteTests(ITestOutputHelper output)
     private static Task UntilLedAtAsync(SiteRoom room, params int[] members) =>
         room.UntilAsync(members[0], $"KVCTL_ENDPOINTS={EndpointsOf(members)} kvctl endpoint status | cut -d, -f9 | grep true");
 
-    /// <summary>An API server that knows only the replicas. Null unless it is asked for.</summary>
-    private static async Task<ChildProcess?> StartKubernetesAsync(SiteRoom room)
+    /// <summary>An API server that knows only the replicas.</summary>
+    private static async Task<ChildProcess> StartKubernetesAsync(SiteRoom room)
     {
-        if (!HasKubernetes)
-            return null;
         var server = room.Keep(22, $"""
             cd cluster; exec {Checkout.Root}/.cache/kubernetes/bin/kube-apiserver --etcd-servers={EndpointsOf(Replicas)} --etcd-cafile=ca.crt \
               --etcd-certfile=client.crt --etcd-keyfile=client.key --advertise-address={AddressOf(22)} --endpoint-reconciler-type=none --anonymous-auth=false \
@@ -170,10 +176,8 @@ public sealed class SiteTests(ITestOutputHelper output)
     }
 
     /// <summary>The version 0 makes the API server answer from its cache, which only a working watch keeps up to date.</summary>
-    private static async Task ExpectKubernetesAsync(SiteRoom room, ChildProcess? server)
+    private static async Task ExpectKubernetesAsync(SiteRoom room, ChildProcess server)
     {
-        if (server is null)
-            return;
         // A write that timed out may have happened.
         await room.UntilAsync(22, $"{Kubectl} create configmap after 2>&1 || {Kubectl} get configmap after 2>&1");
         await room.UntilAsync(22, $"{Kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'");
