@@ -62,5 +62,6 @@ internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, 
     }
 
     private bool IsEntry(ReadOnlySpan<byte> payload, LogIndex index) =>
-        (RecordType)payload[0] == RecordType.Entry && Replay.HeadOf(payload) is var head && head.Index == index && head.Term == terms.At(index);
+        (RecordType)payload[0] == RecordType.Entry && payload.Length >= RecordBuffer.EntryPrefixBytes
+        && Replay.HeadOf(payload) is var head && head.Index == index && head.Term == terms.At(index);
 }

@@ -73,6 +73,7 @@ internal sealed class Replay(long loadedBytesMax)
         if (HardState.Commit > last)
             throw Damaged($"the log ends at {last}, but its entries up to {HardState.Commit} were committed");
         JoinTerms(segments[0].Name.FirstIndex);
+        MustRise(Terms.UpTo(last));
         return new WalRecovery
         {
             Identity = Identity,
@@ -99,6 +100,16 @@ internal sealed class Replay(long loadedBytesMax)
         {
             if (first > Snapshot.Index.Next)
                 Terms.Add(first, term);
+        }
+    }
+
+    // Entries were only compared with each other, and not with the mark.
+    private void MustRise(List<(LogIndex First, Term Term)> runs)
+    {
+        for (var i = 1; i < runs.Count; i++)
+        {
+            if (runs[i].Term < runs[i - 1].Term)
+                throw Damaged($"entry {runs[i].First} has term {runs[i].Term}, but the previous entry has term {runs[i - 1].Term}");
         }
     }
 

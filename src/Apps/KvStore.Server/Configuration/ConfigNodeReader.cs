@@ -12,8 +12,12 @@ internal sealed class ConfigNodeReader
     /// <summary>The keys of etcd need three levels.</summary>
     private const int DepthMax = 20;
 
+    /// <summary>Each alias repeats a value of any size, so a small file could stand for gigabytes. A member has fewer than 200 settings.</summary>
+    private const int AliasesMax = 200;
+
     private readonly IParser _parser;
     private readonly Dictionary<AnchorName, ConfigNode> _anchors = [];
+    private int _aliases;
 
     private ConfigNodeReader(IParser parser) => _parser = parser;
 
@@ -41,7 +45,12 @@ internal sealed class ConfigNodeReader
     private ConfigNode ReadNode(int depth)
     {
         if (_parser.TryConsume<AnchorAlias>(out var alias))
+        {
+            if (++_aliases > AliasesMax)
+                throw new YamlException(alias.Start, alias.End, $"the file has more than {AliasesMax} aliases");
             return _anchors.GetValueOrDefault(alias.Value) ?? throw new YamlException(alias.Start, alias.End, $"there is no anchor &{alias.Value}");
+        }
+
         var start = _parser.Current!.Start;
         if (depth > DepthMax)
             throw new YamlException(start, start, "the blocks are nested too deeply");

@@ -1,3 +1,4 @@
+using KvStore.Mvcc;
 using KvStore.Primitives;
 
 namespace KvStore.Archive;
@@ -31,6 +32,8 @@ internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, R
 
     public static BaseManifest Read(BodyReader fields, Revision current)
     {
+        if (current <= Revision.Zero || current > StoredRevisions.RevisionMax)
+            throw fields.Invalid("its revision is out of range");
         var manifest = new BaseManifest([], Revision.Zero, Revision.Zero);
         while (fields.MoveNext())
         {

@@ -12,6 +12,9 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
     private const int CompressionLevel = 1;
 
+    /// <summary>Zstandard needs four bytes for a block of 128 KiB (RFC 8878, section 3.1.1.2). A larger claim must not cost memory.</summary>
+    private const int ExpansionMax = 32 << 10;
+
     private const int TagBytes = 16;
 
     private readonly ByteWriter _result = new();
@@ -57,7 +60,7 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         var packed = frame.Header.KeyId == 0 ? frame.Body : Decrypt(frame, keys);
         try
         {
-            if (frame.PlainBytes > Array.MaxLength || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes)
+            if (frame.PlainBytes > Math.Min(Array.MaxLength, (long)ExpansionMax * packed.Length) || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes)
                 throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
             _result.Clear(keptBytesMax);
             var plain = _result.Take((int)frame.PlainBytes);
