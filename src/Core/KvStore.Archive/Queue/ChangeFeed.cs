@@ -111,6 +111,7 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
         var isCommand = CommandFields.TryRead(entry.Data.Span, out var command);
         Check.That(isCommand, "only a command changes keys, leases, users or limits");
+        Check.That(entry.Index > _last.Index && revision >= _last.Revision, "changes come in the order of the log, and their revisions never fall");
         ArchivedChange.WriteUser(_results, command.Caller);
         // Request IDs begin at a random number in each run of a member.
         var entryMark = (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;

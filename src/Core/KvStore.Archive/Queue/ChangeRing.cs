@@ -56,7 +56,11 @@ internal sealed class ChangeRing(int capacity)
         return (rest[..first], _bytes.AsMemory(0, (int)(to - from) - first));
     }
 
-    public void Release(long upTo) => Volatile.Write(ref _start, upTo);
+    public void Release(long upTo)
+    {
+        Check.That(_start <= upTo && upTo <= End, "the taker releases only bytes that are its own");
+        Volatile.Write(ref _start, upTo);
+    }
 
     private void PutHead(long offset, in QueuedChange change)
     {

@@ -138,6 +138,7 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
 
     private void Add(QueueFile file)
     {
+        Check.That(file.First <= file.Last && (_all.Count == 0 || _all[^1].Last < file.First), "the files of a queue have rising indexes");
         _all.Add(file);
         Bytes += file.Length;
         _unsyncedFrom ??= file.First;

@@ -114,6 +114,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             // They have a grace, too, for a restore that has just listed them.
             var bases = catalog.Bases[..kept].FindAll(listed => IsDue(listed.Name));
             var needed = catalog.Bases.Find(listed => !bases.Contains(listed))!.Resume;
+            Check.That(_verifiedBase == oldest.Name && !bases.Contains(oldest), "AR-6: a base that was read back replaces what expires");
             foreach (var abandoned in catalog.Abandoned.FindAll(listed => listed.At.Index <= oldest.At.Index))
                 platform.Store.Delete(abandoned.Name);
             foreach (var expired in bases)

@@ -245,6 +245,7 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
     private void Upload()
     {
+        Check.That(!_differs, "AR-7: nothing is added to the history of a copy");
         var (started, result) = (Now, _chain.Upload());
         if (result is UploadResult.Lost or UploadResult.Late)
         {

@@ -32,6 +32,7 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
                 yield return Wait(deadline, "the changes before it are not archived yet");
             if (state.End?.Header.Span != end.Header.Span || index < end.Header.End.Index)
                 yield break;
+            Check.That(end.Header.End.Index <= index && index <= state.Covered, "AR-4: the span has every change up to its base");
             var header = new FrameHeader
             {
                 Kind = FrameKind.Base,

@@ -101,8 +101,14 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         Time = ArchiveTimes.Later(feed.WallTime, End?.Header.Time ?? DateTime.UnixEpoch),
     };
 
-    public void Seal(FrameHeader header, ReadOnlySpan<byte> body, ArchiveKeys keys) => _unanswered =
-        _codec.Seal(ArchiveNames.OfSegment(history, header.Number), header with { Previous = End?.Hash ?? default }, body, keys, platform.Random);
+    public void Seal(FrameHeader header, ReadOnlySpan<byte> body, ArchiveKeys keys)
+    {
+        Check.That(State == ChainState.Ready && header.Number == LastNumber + 1, "AR-1: a segment gets the number after the highest one");
+        Check.That(body.IsEmpty ? header.After == header.End.Index : header.After < header.End.Index, "a segment has the changes that its header names");
+        Check.That(End is null || header.Time >= End.Header.Time, "the times of an archive never fall");
+        Check.That(header.BeginsSpan || (header.Span, header.After) == (End?.Header.Span, End?.Header.End.Index), "AR-3: within a span, no change is missing");
+        _unanswered = _codec.Seal(ArchiveNames.OfSegment(history, header.Number), header with { Previous = End?.Hash ?? default }, body, keys, platform.Random);
+    }
 
     public UploadResult Upload()
     {

@@ -102,6 +102,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
 
     private void Add(ArchiveFrame segment)
     {
+        Check.That(joined.WrittenCount == 0 || segment.Header.Number == _last!.Number + 1, "AR-5: a merged object has segments in a row");
         if (joined.WrittenCount == 0)
             _first = segment.Header.Number;
         joined.Write(segment.Bytes.Span);

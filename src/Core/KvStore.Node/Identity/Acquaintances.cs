@@ -122,8 +122,12 @@ public sealed class Acquaintances
             return verdict;
         if (_heard.Count < OthersMax || IsListed(status, from.Value))
             _heard[from] = peer is null ? null : new LogIndex(peer.Applied);
+        var history = History;
         if (peer is not null)
             Learn(peer, status);
+        Check.That(history == 0 || History == history, "a member stays in its history");
+        Check.That(History == 0 || peer is null or { History: 0 } || peer.History == History, "a member learns only from its own history");
+        Check.That(NeededFor(from) <= LastNewId && LastNewId <= Changes, "a peer waits only for a change that will be stored");
         return verdict;
     }
 

@@ -1,3 +1,5 @@
+using KvStore.Primitives;
+
 namespace KvStore.Node;
 
 /// <summary>Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.</summary>
@@ -35,5 +37,6 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
         _sinceLate += passed;
         if (IsLate)
             (_sinceLate, _wasPromptSince) = (TimeSpan.Zero, false);
+        Check.That(Stalled is null || (hasWork && IsSlow), "only a part with work stalls, and it is slow before that");
     }
 }

@@ -77,6 +77,7 @@ internal sealed class Vitals
         Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
         Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
         var (fitness, stall) = (JudgeFitness(), FirstStall());
+        Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
         // A member whose stall makes it only slow must not take the others for better if they are the same.
         var worst = fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts ? Fitness.Slow : Fitness.Fit;
         // Disks that stalled together do not return in the same tick, so another member must have been sound for a while.

@@ -37,6 +37,9 @@ public sealed class EtcdDirectory
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
         var state = log.HardState.Term < lastTerm ? log.HardState with { Term = lastTerm, Vote = MemberId.None } : log.HardState;
         HardState = state with { Commit = LogIndex.Max(state.Commit, database.Index) };
+        Check.That(tail.Count == 0 || tail[0].Index == Applied.Next, "the converted log continues etcd's database");
+        Check.That(HardState.Commit <= Applied + (ulong)tail.Count, "the converted member has every committed entry");
+        Check.That(HardState.Term > log.HardState.Term || HardState.Vote == log.HardState.Vote, "a vote is kept for its term");
     }
 
     public WalIdentity Identity { get; }

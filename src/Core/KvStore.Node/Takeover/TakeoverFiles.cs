@@ -1,5 +1,6 @@
 using System.Text;
 using KvStore.Platform;
+using KvStore.Primitives;
 
 namespace KvStore.Node;
 
@@ -86,6 +87,7 @@ public static class TakeoverFiles
     public static void Take(IFileSystem files, NodeOptions etcd)
     {
         var own = Converted(etcd);
+        Check.That(HasStore(files, own), "only a complete conversion gets the marker");
         Ensure(files, MarkerOf(etcd), etcd.DataDirectory);
         Ensure(files, TakenIn(own.StoreDirectory), own.StoreDirectory);
         // If the log is missing, the start says so.
