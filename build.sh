@@ -11,6 +11,7 @@ readonly QUICK="$CACHE/programs/bin"
 readonly SERVER="$QUICK/KvStore.Server/release/kvstore"
 readonly SIMULATOR="tests/KvStore.Simulation/bin/$CONFIGURATION/net10.0/KvStore.Simulation"
 readonly TESTS="tests/KvStore.TestRunner/bin/$CONFIGURATION/net10.0/kvstore-tests"
+readonly MUTATOR="tests/KvStore.Mutator/bin/$CONFIGURATION/net10.0/kvstore-mutate"
 readonly BENCHMARKS="tests/KvStore.Benchmarks/bin/$CONFIGURATION/net10.0/kvstore-benchmarks"
 
 export DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1
@@ -25,6 +26,11 @@ usage() {
 ./build.sh test-e2e [--times] [NAME]
                                 compile the native programs, then run the tests that start them, etcd or MinIO; fetches what they need
 ./build.sh soak [NAME...]       the long runs with new seeds, or those with these names; `soak list` shows them; some need root
+./build.sh fuzz [NAME...] [--minutes N]
+                                fuzz all parsers, or those with these names, for N (1) minutes each; installs afl++
+./build.sh mutate [PROJECT...] [--mutants N] [--seed N] [--own-tests] [--survivors]
+                                make N (100) small mistakes in each of Raft, Wal, Mvcc and StateMachine, and show those that no test notices;
+                                --own-tests leaves out the simulator and Node's tests; --survivors tries only what the last run has not killed
 ./build.sh test-machines [NAME] make the release, then test it and the guides in containers, or run only the test classes with NAME
                                 in their name; needs root on Debian, and installs podman
 ./build.sh test-console [NAME]  check the page of `kvctl console` and drive it in a browser, or run only logic, tasks or million;
@@ -62,6 +68,7 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/release.sh
 . eng/tiers.sh
 . eng/soak.sh
+. eng/fuzz.sh
 . eng/docs.sh
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
@@ -261,6 +268,8 @@ case "${1:-help}" in
   test) shift; run_tests test "$@" ;;
   test-e2e) shift; run_tests e2e "$@" ;;
   soak) shift; soak "$@" ;;
+  fuzz) shift; fuzz "$@" ;;
+  mutate) shift; build; exec "$MUTATOR" "$@" </dev/null ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;

@@ -139,11 +139,12 @@ public sealed partial class HostileValueTests
         return bytes;
     }
 
-    private static void ShouldBeSafe(DecodedValue value, DecodedValue other, int seed)
+    internal static void ShouldBeSafe(DecodedValue value, DecodedValue other, int seed)
     {
         var lines = value.Summary + string.Concat(Changes(other, value));
         var all = lines + value.Printed() + value.ToYaml() + value.ToJson();
-        Assert.False(Unsafe().IsMatch(all) || lines.Contains('\n', StringComparison.Ordinal), $"seed {seed}: {JsonSerializer.Serialize(all)}");
+        if (Unsafe().IsMatch(all) || lines.Contains('\n', StringComparison.Ordinal))
+            Assert.Fail($"seed {seed}: {JsonSerializer.Serialize(all)}");
     }
 
     [GeneratedRegex(@"[\p{Cc}\u061C\u200E\u200F\u2028-\u202E\u2066-\u2069-[\n\t]]")]

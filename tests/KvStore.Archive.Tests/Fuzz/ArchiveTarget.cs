@@ -1,0 +1,132 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using Google.Protobuf;
+using KvStore.Mvcc;
+using KvStore.Platform;
+using KvStore.Primitives;
+using KvStore.Protocol.Etcd;
+using KvStore.Simulation;
+using KvStore.StateMachine;
+using KvStore.Testing;
+using ZstdSharp;
+
+namespace KvStore.Archive.Tests;
+
+/// <summary>
+/// Each part is a frame: its header up to the hashes, and its body before compression. The target adds hashes, lengths and names. An archive that
+/// is restored must let a member start, and one without faults must be restored.
+/// </summary>
+public sealed class ArchiveTarget : FuzzTarget
+{
+    private const ulong History = ArchivedCluster.DefaultHistory;
+    private const int NumbersEnd = 72;
+
+    /// <summary>In the header's unused byte: the body is the plain length and the compressed bytes.</summary>
+    private const byte Compressed = 1;
+
+    public override IEnumerable<byte[]> StartingInputs()
+    {
+        var scene = new ArchivedCluster(members: 1);
+        scene.Put("a");
+        scene.Run(3);
+        scene.Do(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 });
+        scene.Do(CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", HashedPassword = "aGFzaA==" });
+        scene.Put("a");
+        scene.Put("b");
+        scene.Run(3);
+        scene.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a") });
+        scene.Do(CommandKind.Compaction, new CompactionRequest { Revision = 3 });
+        scene.Run(3);
+
+        using var codec = new FrameCodec(1 << 20);
+        var frames = scene.Store.Objects.Values.Select(FrameOf).OrderBy(static frame => frame.Header.Kind).ToList();
+        byte[] Plain(ArchiveFrame frame) => [.. frame.Bytes.Span[..NumbersEnd], .. frame.Header.Kind == FrameKind.Base ? [] : codec.Open(frame, ArchiveKeys.None).Span];
+        yield return Parts.Join(frames.Select(Plain));
+        yield return Parts.Join(frames.Select(frame => frame.Header.Kind != FrameKind.Part ? Plain(frame)
+            : [.. frame.Bytes.Span[..7], Compressed, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Bytes.Span[136..140], .. frame.Body]));
+    }
+
+    [Fact]
+    public void Base_WithAnImpossibleRevision_IsAFault() => Run(Parts.Join(Header(FrameKind.History), Header(FrameKind.Base, revision: long.MaxValue))).Should().BeFalse();
+
+    /// <summary>A frame of Zstandard that claims a gigabyte, and has one empty block.</summary>
+    [Fact]
+    public void Body_ThatClaimsMoreThanItCanHold_CostsNoMemory() =>
+        Run([.. Header(FrameKind.History, how: Compressed), .. Convert.FromHexString("40000000" + "28B52FFD" + "A0" + "00000040" + "010000")]).Should().BeFalse();
+
+    protected override bool Read(byte[] input)
+    {
+        using var reader = new ArchiveReader(StoreOf(Parts.Split(input)), History, ArchiveKeys.None);
+        var isSound = ArchiveVerification.Of(reader).Faults.Count == 0;
+        try
+        {
+            using var store = StateText.Restore(ArchiveReplay.To(reader, ArchiveMoment.Latest));
+            _ = new Applier(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
+        }
+        catch (ArchiveException) when (!isSound)
+        {
+            return false;
+        }
+
+        try
+        {
+            foreach (var version in reader.ReadChanges(DateTime.UnixEpoch, DateTime.MaxValue, static (_, _) => { }).SelectMany(static change => change.Versions))
+                Assert.Equal(version.ToKeyValue().Key.Span, version.Key);
+            return isSound;
+        }
+        catch (ArchiveException)
+        {
+            return false;
+        }
+    }
+
+    private static byte[] Header(FrameKind kind, long revision = 1, byte how = 0)
+    {
+        var header = new byte[ArchiveFrame.HeaderBytes];
+        var number = kind == FrameKind.History ? 0 : 1;
+        ArchiveFrame.WriteHeader(header, new FrameHeader { Kind = kind, History = History, Number = number, Span = number, End = new(default, 0, new Revision(revision)) }, 0, 0);
+        header[7] = how;
+        return header[..NumbersEnd];
+    }
+
+    private static ArchiveFrame FrameOf(byte[] bytes) => ArchiveFrame.Split("", bytes, (FrameKind)bytes[6], History, NumberAt(bytes, 16), NumberAt(bytes, 16))[0];
+
+    private static long NumberAt(byte[] header, int offset) => BinaryPrimitives.ReadInt64BigEndian(header.AsSpan(offset));
+
+    private static MemoryArchiveStore StoreOf(List<byte[]> parts)
+    {
+        var (store, manifest, baseId) = (new MemoryArchiveStore(), new ByteWriter(), 1UL);
+        foreach (var part in parts.Where(static part => part.Length >= NumbersEnd))
+        {
+            var (kind, number) = ((FrameKind)part[6], NumberAt(part, 16));
+            var previous = kind is FrameKind.Segment or FrameKind.Base ? store.Read(ArchiveNames.OfSegment(History, number - 1))?[^FrameHash.Bytes..] : null;
+            var frame = Seal(part[..NumbersEnd], previous, kind == FrameKind.Base ? [.. manifest.WrittenSpan, .. part[NumbersEnd..]] : part[NumbersEnd..]);
+            var end = new ArchivePosition(new LogIndex((ulong)NumberAt(part, 40)), new Revision(NumberAt(part, 56)), ArchiveTimes.FromMicros(NumberAt(part, 64)));
+            store.Objects[kind switch
+            {
+                FrameKind.History => ArchiveNames.OfHistory(History),
+                FrameKind.Part => ArchiveNames.OfPart(History, baseId, number),
+                FrameKind.Base => ArchiveNames.OfBase(History, number, NumberAt(part, 24), end, baseId++),
+                _ => ArchiveNames.OfSegment(History, number),
+            }] = frame;
+            if (kind == FrameKind.Part)
+                manifest.WriteMessageField(1, frame.AsSpan(^FrameHash.Bytes));
+            else if (kind == FrameKind.Base)
+                manifest.Clear();
+        }
+
+        return store;
+    }
+
+    /// <summary>docs/internals/ARCHIVE-FORMAT.md has the layout.</summary>
+    private static byte[] Seal(byte[] numbers, byte[]? previous, byte[] body)
+    {
+        using var compressor = new Compressor(1);
+        var isCompressed = numbers[7] == Compressed && body.Length >= sizeof(uint);
+        var packed = isCompressed ? body[sizeof(uint)..] : compressor.Wrap(body).ToArray();
+        byte[] frame = [.. numbers, .. previous ?? new byte[FrameHash.Bytes], .. new byte[ArchiveFrame.HeaderBytes - NumbersEnd - FrameHash.Bytes], .. packed];
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(136), isCompressed ? BinaryPrimitives.ReadInt32BigEndian(body) : body.Length);
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(140), packed.Length);
+        return [.. frame, .. SHA256.HashData(frame)];
+    }
+}

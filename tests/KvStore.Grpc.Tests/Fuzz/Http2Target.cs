@@ -1,0 +1,90 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using KvStore.Grpc.Server;
+using KvStore.Testing;
+
+namespace KvStore.Grpc.Tests;
+
+/// <summary>
+/// The parts are the pieces in which a client's frames arrive. What the web server gets must not depend on the pieces, and must be those frames,
+/// apart from a corrected authority.
+/// </summary>
+public sealed class Http2Target : FuzzTarget
+{
+    private static readonly byte[] _preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
+
+    public override IEnumerable<string> Words => ["http://", "[::1%eth0]:2379"];
+
+    public override IEnumerable<byte[]> StartingInputs()
+    {
+        var (settings, ping) = (Frame(Http2Frame.Settings, 0, 0, []), Frame(Http2Frame.Ping, 0, 0, new byte[8]));
+        byte[][] authorities = [[3, .. "a:1"u8], [10, .. "http://a:1"u8], [10, .. "[::1%e0]:1"u8], [0x82, 0x1D, 0xC7]];
+        foreach (var authority in authorities)
+        {
+            var headers = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 1, [0x83, 0x86, 0x44, 2, .. "/a"u8, 0x41, .. authority, 0, 1, .. "k"u8, 1, .. "v"u8]);
+            yield return Parts.Join(settings, headers[..12], headers[12..], Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]), ping, ping);
+        }
+    }
+
+    protected override bool Read(byte[] input)
+    {
+        var pieces = Parts.Split(input);
+        byte[] sent = [.. _preface, .. pieces.SelectMany(static piece => piece)];
+        var (inPieces, atOnce) = (Receive([_preface, .. pieces]), Receive([sent]));
+        Assert.Equal(atOnce is null, inPieces is null);
+        if (inPieces is null)
+            return false;
+        Assert.Equal(atOnce, inPieces);
+        Assert.Equal(Frames(sent).Select(WithoutHeaders), Frames(inPieces).Select(WithoutHeaders));
+        return true;
+
+        static string WithoutHeaders(byte[] frame) => Convert.ToHexString(frame[3] == Http2Frame.Headers ? frame[3..FrameHead.Bytes] : frame);
+    }
+
+    private static byte[] Frame(byte type, byte flags, byte stream, byte[] payload) => [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, stream, .. payload];
+
+    private static IEnumerable<byte[]> Frames(byte[] bytes)
+    {
+        for (int at = _preface.Length, end; at + FrameHead.Bytes <= bytes.Length; at = end)
+        {
+            end = at + FrameHead.Bytes + (bytes[at] << 16) + (bytes[at + 1] << 8) + bytes[at + 2];
+            if (end <= bytes.Length)
+                yield return bytes[at..end];
+        }
+    }
+
+    /// <summary>All on this thread. Null if the guard has ended the connection.</summary>
+    private static byte[]? Receive(byte[][] pieces)
+    {
+        var pipe = new Pipe(new PipeOptions(readerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, minimumSegmentSize: 16, useSynchronizationContext: false));
+        var (time, exit) = (new ManualTime(), new FrameExit());
+        var backlog = new CallBacklog(max: 2, time);
+        var reading = ReadAllAsync(new GuardedInput(new FirstHeadersReader(pipe.Reader), new ClientPings(TimeSpan.FromSeconds(5), time), backlog, exit), backlog);
+        foreach (var piece in pieces)
+            Assert.True(pipe.Writer.WriteAsync(piece).AsTask().IsCompletedSuccessfully);
+        pipe.Writer.Complete();
+        Assert.True(reading.IsCompleted, "the reader waits although the connection has ended");
+        var received = reading.GetAwaiter().GetResult();
+        return exit.IsAskedFor ? null : received;
+    }
+
+    /// <summary>As the web server does, it looks at bytes that it takes only later.</summary>
+    private static async Task<byte[]> ReadAllAsync(PipeReader reader, CallBacklog backlog)
+    {
+        var received = new List<byte>();
+        while (true)
+        {
+            while (backlog.IsFull)
+                backlog.OnBegun();
+            var read = await reader.ReadAsync().ConfigureAwait(false);
+            var taken = read.Buffer.Slice(0, read.IsCompleted ? read.Buffer.Length : WholeFrames(read.Buffer.ToArray(), received.Count == 0));
+            received.AddRange(taken.ToArray());
+            reader.AdvanceTo(taken.End, read.Buffer.End);
+            if (read.IsCompleted)
+                return [.. received];
+        }
+    }
+
+    private static int WholeFrames(byte[] bytes, bool isFirst) => isFirst && bytes.Length < _preface.Length ? 0
+        : (isFirst ? _preface.Length : 0) + Frames(isFirst ? bytes : [.. _preface, .. bytes]).Sum(static frame => frame.Length);
+}
