@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Reflection;
 using KvStore.Testing;
+using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Fuzzer;
 
@@ -41,11 +42,13 @@ internal static class Program
     {
         // Instrumented code may run only within the call, and that includes the target's constructor.
         FuzzTarget? target = null;
-        SharpFuzz.Fuzzer.Run(stream =>
+        // Standard input is a file. SharpFuzz may copy it before afl-fuzz has written the first input, so its stream is not used.
+        using var file = new SafeFileHandle(0, ownsHandle: false);
+        SharpFuzz.Fuzzer.Run((Stream _) =>
         {
-            using var input = new MemoryStream();
-            stream.CopyTo(input);
-            (target ??= Load(assembly, name)).Run(input.ToArray());
+            var input = new byte[RandomAccess.GetLength(file)];
+            RandomAccess.Read(file, input, 0);
+            (target ??= Load(assembly, name)).Run(input);
         });
     }
 

@@ -60,8 +60,11 @@ public sealed class ArchiveTarget : FuzzTarget
         var isSound = ArchiveVerification.Of(reader).Faults.Count == 0;
         try
         {
-            using var store = StateText.Restore(ArchiveReplay.To(reader, ArchiveMoment.Latest));
-            _ = new Applier(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
+            var replay = ArchiveReplay.To(reader, ArchiveMoment.Latest);
+            using var store = StateText.Restore(replay);
+            var keys = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance);
+            _ = new Applier(keys, store, new ApplierOptions(), NoTrace.Instance);
+            Assert.InRange(keys.Writer.Current.Value, 1, replay.Reached.Revision.Value);
         }
         catch (ArchiveException) when (!isSound)
         {

@@ -26,7 +26,7 @@ public sealed class DecoderTarget : FuzzTarget
         if (next.ToJson() is { } json)
         {
             var options = new JsonDocumentOptions { MaxDepth = 1000 };
-            Assert.Equal(node!.ToJsonString(), System.Text.Json.Nodes.JsonNode.Parse(json, documentOptions: options)!.ToJsonString());
+            Assert.Equal(node?.ToJsonString(), System.Text.Json.Nodes.JsonNode.Parse(json, documentOptions: options)?.ToJsonString());
         }
 
         return value.Kind != ValueKind.Bytes;
