@@ -174,6 +174,62 @@ public sealed class MvccWriterTests
         Invoking(() => view.TryGet("a"u8, new Revision(5), out _)).Should().ThrowExactly<InvariantBrokenException>();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void PairWithoutItsValue_IsWrittenAndMeasuredAsProtobufDoes(bool withLease)
+    {
+        InTxn(writer => writer.Put("key"u8, "value"u8, new LeaseId(300)));
+        InTxn(writer => writer.Put("key"u8, "other"u8, new LeaseId(300)));
+        _store.Writer.TryGet("key"u8, Revision.Zero, out var version).Should().BeTrue();
+        var written = new ByteWriter();
+        KeyValueWire.WriteKeyOnly(written, "key"u8, version);
+
+        var pair = Protocol.Mvcc.KeyValue.Parser.ParseFrom(written.WrittenSpan);
+        (pair.Key.ToStringUtf8(), pair.CreateRevision, pair.ModRevision, pair.Version).Should().Be(("key", 2, 3, 2));
+        pair.Lease = withLease ? 300 : 0;
+        KeyValueWire.SizeOfKeyOnly("key"u8, version, withLease).Should().Be(pair.CalculateSize());
+    }
+
+    [Fact]
+    public void KeyAt_CountsLiveKeysOrTheirBytes()
+    {
+        static byte[] Key(int number) => Encoding.ASCII.GetBytes($"{number:0000}");
+        for (var i = 0; i < 3000; i++)
+            InTxn(writer => writer.Put(Key(i), "value!"u8, LeaseId.None));
+        InTxn(writer => writer.DeleteRange(Key(0), Key(100)));
+        using var view = Commit();
+        for (var position = 0; position < 2900; position += 7)
+        {
+            view.KeyAt(position, inBytes: false).ToArray().Should().Equal(Key(100 + position));
+            view.KeyAt(10 * position, inBytes: true).ToArray().Should().Equal(Key(100 + position));
+        }
+    }
+
+    [Fact]
+    public void OpenViews_CountsThoseOfTheSameState()
+    {
+        using var first = Commit();
+        using (_store.OpenView())
+            first.OpenViews.Should().Be(2);
+        first.OpenViews.Should().Be(1);
+    }
+
+    [Fact]
+    public void Sweep_IsBehind_OnlyIfACompactionWaitsForAnother()
+    {
+        for (var i = 0; i < 10; i++)
+            InTxn(writer => writer.Put("key"u8, "value"u8, LeaseId.None));
+        _store.Writer.ScheduleCompact(new Revision(8));
+        _store.Writer.Commit();
+        _store.Sweep.IsBehind.Should().BeFalse();
+        _store.Sweep.Next(1).Should().Be(SweepProgress.More);
+        _store.Sweep.IsBehind.Should().BeFalse();
+        _store.Writer.ScheduleCompact(new Revision(9));
+        _store.Writer.Commit();
+        _store.Sweep.IsBehind.Should().BeTrue();
+    }
+
     /// <summary>Keys of which one is a prefix of another interleave in the k table, since the revision follows the key there.</summary>
     [Fact]
     public void Open_RowsOfAKeyAmongThoseOfALongerOne_BuildsTheSameIndex()

@@ -80,7 +80,6 @@ internal sealed class StoreLoading
     {
         var number = _slabs.Records.Take();
         record.Previous = previous;
-        record.Next = 0;
         _slabs.Records[number] = record;
         if (previous != 0)
         {

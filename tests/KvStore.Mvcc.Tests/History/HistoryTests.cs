@@ -32,6 +32,13 @@ public sealed class HistoryTests
         }
     }
 
+    [Theory]
+    [InlineData("a", false)]
+    [InlineData("b", true)]
+    [InlineData("d", false)]
+    public void WantedKeys_HaveTheStartOfARange_ButNotItsEnd(string key, bool isWanted) =>
+        new WantedKeys([("b"u8.ToArray(), "d"u8.ToArray())]).Contains([(byte)key[0]]).Should().Be(isWanted);
+
     /// <summary>Single keys, ranges, and ranges without an end, which may overlap.</summary>
     private static List<(byte[] From, byte[]? To)> SomeRanges(StoreScript script)
     {

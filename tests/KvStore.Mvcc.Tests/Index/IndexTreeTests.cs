@@ -8,6 +8,15 @@ public sealed class IndexTreeTests
 {
     private const int Keys = 10_000;
 
+    [Fact]
+    public void Slab_OfManyChunks_KeepsItsItems()
+    {
+        var slab = new Slab<int>(chunkBits: 2);
+        var numbers = Enumerable.Range(0, 200).Select(_ => slab.Take()).ToList();
+        numbers.ForEach(number => slab[number] = (int)number);
+        numbers.Select(number => (uint)slab[number]).Should().Equal(numbers).And.OnlyHaveUniqueItems();
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -71,6 +71,14 @@ public sealed class AlarmTests : IDisposable
     }
 
     [Fact]
+    public void Request_ThatIsCut_IsRefused()
+    {
+        var command = new Primitives.ByteWriter();
+        CommandWriter.Write(command, new Primitives.RequestId(1), default, CommandKind.Alarm, [0x08]);
+        _machine.Apply(new Primitives.LogEntry(new(1), new(1), Primitives.LogEntryKind.Command, command.ToArray())).Error.Should().Be(EtcdErrors.MalformedRequest);
+    }
+
+    [Fact]
     public void UnknownAction_IsAnUnknownMethod() =>
         _machine.Alarm((AlarmAction)5, 1, AlarmType.Nospace).Error.Should().Be(EtcdErrors.UnknownMethod);
 

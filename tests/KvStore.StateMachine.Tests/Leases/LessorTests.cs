@@ -188,6 +188,39 @@ public sealed class LessorTests : IDisposable
     }
 
     [Fact]
+    public void CheckpointsDue_ForALeaseOfAnEarlierTerm_BeginAnewAtEachPromotion()
+    {
+        _machine.Grant(1, 3600);
+        Leases.Promote(Now, Election);
+        DueAt(Now + TimeSpan.FromSeconds(300)).Should().Equal(new LeaseCheckpointDue(new LeaseId(1), 3301));
+        Leases.Demote();
+        Leases.Promote(Now + TimeSpan.FromSeconds(400), Election);
+        DueAt(Now + TimeSpan.FromSeconds(699)).Should().BeEmpty();
+        DueAt(Now + TimeSpan.FromSeconds(700)).Should().Equal(new LeaseCheckpointDue(new LeaseId(1), 3301));
+    }
+
+    [Fact]
+    public void CopyTtls_HasEachLeaseThatExists()
+    {
+        // They fill one slab.
+        for (var lease = 1; lease <= 1024; lease++)
+            Leases.Grant(new LeaseId(lease), 10 * lease, Now);
+        _machine.Revoke(1);
+        Leases.CopyTtls().Select(static lease => (lease.Id.Value, lease.TtlSeconds)).Order().Should().Equal(Enumerable.Range(2, 1023).Select(static id => ((long)id, 10L * id)));
+    }
+
+    [Fact]
+    public void CheckpointsDue_ForALeaseThatWasGrantedAgain_CountFromTheNewGrant()
+    {
+        Leases.Promote(Now, Election);
+        _machine.Grant(1, 3600);
+        _machine.Revoke(1);
+        _machine.Now += TimeSpan.FromSeconds(100);
+        _machine.Grant(1, 3600);
+        DueAt(Now + TimeSpan.FromSeconds(299)).Should().BeEmpty();
+    }
+
+    [Fact]
     public void MillionLeases_ExpiringAtOnce_AreNamedInBoundedSlices()
     {
         // L10: the cost is counted, not timed: a slice takes what it was asked for, and a thousand slices take them all.

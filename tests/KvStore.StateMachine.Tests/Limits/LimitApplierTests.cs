@@ -83,6 +83,18 @@ public sealed class LimitApplierTests
     }
 
     [Fact]
+    public void Txn_ThatDeletesAKeyTwice_GetsItsRoomOnce()
+    {
+        using var machine = new Machine();
+        machine.Put("a1", "value");
+        Set(machine, "a", bytes: 7).Should().BeNull();
+        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a1"), RangeEnd = Bytes("a2") } };
+        TxnRequest Replace(string value) => new() { Success = { delete, delete, new RequestOp { RequestPut = new PutRequest { Key = Bytes("a3"), Value = Bytes(value) } } } };
+        machine.Txn(Replace("longer")).Error!.Code.Should().Be(GrpcCode.ResourceExhausted);
+        machine.Txn(Replace("other")).Error.Should().BeNull();
+    }
+
+    [Fact]
     public void User_WithoutPermission_NeitherChangesNorSeesALimit()
     {
         using var auth = new AuthMachine();

@@ -49,6 +49,7 @@ public sealed class ClusterTests : IDisposable
         _machine.Change(Step(Kind.Update, 2, "http://a")).Error.Should().Be(EtcdErrors.PeerUrlExists);
         _machine.Change(Step(Kind.Update, 2, "http://c", "http://cc")).Error.Should().BeNull();
         Get(2).IsLearner.Should().BeTrue("an update does not promote");
+        Get(2).PeerUrls.Should().Equal("http://c", "http://cc");
         _machine.Change(Step(Kind.Remove, 1)).Error.Should().Be(EtcdErrors.MemberNotEnoughStarted);
         _machine.Change(Step(Kind.Promote, 2)).Error.Should().BeNull();
         Get(2).IsLearner.Should().BeFalse();
@@ -130,6 +131,15 @@ public sealed class ClusterTests : IDisposable
         _machine.Change(Replacement(1, 2)).Error.Should().Be(EtcdErrors.MemberNotLearner);
         _machine.Applier.Cluster.Members.IsJoint.Should().BeFalse();
         Get(2).IsLearner.Should().BeTrue();
+    }
+
+    [Fact]
+    public void History_IsTheFirstThatWasPublished_AlsoAfterARestart()
+    {
+        _machine.Apply(CommandKind.MemberAttributes, new MemberAttributes { History = 5 });
+        _machine.Restart();
+        _machine.Apply(CommandKind.MemberAttributes, new MemberAttributes { History = 6 });
+        _machine.Applier.Cluster.History.Should().Be(5);
     }
 
     /// <summary>C5: never two learners for one voter, never one for a learner or for nobody, whatever the limit of learners is.</summary>

@@ -88,6 +88,15 @@ public sealed class RangeStreamTests : IDisposable
     }
 
     [Fact]
+    public void Chunks_OfEqualPairs_GrowUpToTheTarget()
+    {
+        for (var i = 0; i < 1000; i++)
+            _machine.Put($"z{i:000}", new string('v', 100));
+        Chunks(new RangeRequest { Key = Machine.Bytes("z"), RangeEnd = Machine.Bytes("zz") }, bytesTarget: 10_000, out _)
+            .Max(static chunk => chunk.CalculateSize()).Should().BeInRange(5_000, 10_000);
+    }
+
+    [Fact]
     public void CountOnly_IsOneChunk()
     {
         Fill(30);

@@ -11,6 +11,7 @@ public sealed class TxnClassificationTests
     {
         Of(new TxnRequest()).Should().Be((true, true));
         Of(new TxnRequest { Success = { Get(false) }, Failure = { Get(true) } }).Should().Be((true, false));
+        Of(new TxnRequest { Success = { Get(true) }, Failure = { Get(false) } }).Should().Be((true, false));
         Of(new TxnRequest { Success = { Get(true) }, Failure = { Get(true) } }).Should().Be((true, true));
         Of(new TxnRequest { Success = { Get(true) }, Failure = { Put() } }).Should().Be((false, false));
         var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Get(true) } } };
@@ -41,6 +42,19 @@ public sealed class TxnClassificationTests
             if (error is null)
                 body.ToArray().Should().Equal(reply.Body.ToArray());
         }
+    }
+
+    [Theory]
+    [InlineData("1200" + "2A00")] // a put, then an unknown field
+    [InlineData("1200" + "0801")] // a put, then a number in the field of a range
+    public void Operation_BesideAnotherField_KeepsItsKind(string hex) =>
+        (OpFields.TryRead(Convert.FromHexString(hex), out var op), op.Kind).Should().Be((true, OpKind.Put));
+
+    [Fact]
+    public void Comparison_ThatIsCut_IsMalformed()
+    {
+        TxnFields.TryRead([0x0A, 1, 0x08], out var txn).Should().BeTrue();
+        RequestValidator.Check(txn, opsMax: 128).Should().Be(Protocol.EtcdErrors.MalformedRequest);
     }
 
     [Fact]

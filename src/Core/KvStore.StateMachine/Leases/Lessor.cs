@@ -120,14 +120,7 @@ public sealed class Lessor
     {
         IsPrimary = false;
         for (var place = 0; place < _leases.PlacesUsed; place++)
-        {
-            ref var slot = ref _leases[place];
-            slot.ExpiryTicks = long.MaxValue;
-            slot.QueuedTicks = 0;
-            slot.CheckpointTicks = 0;
-            slot.CheckpointProposed = false;
-        }
-
+            _leases[place].ExpiryTicks = long.MaxValue;
         _expiries.Clear();
         _checkpoints.Clear();
     }
