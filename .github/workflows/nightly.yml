@@ -25,6 +25,24 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: ./build.sh soak
 
+  fuzz-and-mutate:
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [fuzz --minutes 10, mutate]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: node:22-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - run: ./build.sh ${{ matrix.command }}
+
   console:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
