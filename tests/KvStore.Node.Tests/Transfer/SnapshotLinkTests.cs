@@ -97,14 +97,7 @@ public sealed class SnapshotLinkTests
     [InlineData(true)]
     public void SlowSnapshot_ForAMemberWithoutAVote_GivesWayToThatOfAVoter(bool isReadReplica)
     {
-        var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1, StrictReconfigCheck = false });
-        scene.Write(100, () => scene.Noise(10_000));
-        var added = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], IsReadReplica = isReadReplica };
-        scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Call((node, id) => node.TryAsk(id, added)));
-        (scene.Link.SlowOnlyTo, scene.Link.BytesPerSecond) = (added.Member, 20_000);
-        var far = scene.Cluster.Join(added.Member, "m9");
-        scene.UntilSent(100_000);
-
+        var (scene, far) = WhileASlowSnapshotIsSent(isReadReplica);
         scene.Late.Start();
         scene.Cluster.Run(TimeSpan.FromSeconds(5));
         scene.Late.Status.AppliedIndex.Should().Be(scene.Leader.Status.AppliedIndex);
@@ -113,6 +106,31 @@ public sealed class SnapshotLinkTests
         scene.Link.BytesPerSecond = 1_000_000;
         scene.UntilCaughtUp();
         scene.Count(TraceKind.SnapshotSendStarted).Should().Be(3);
+    }
+
+    [Fact]
+    public void Member_WhoseSnapshotHasGivenWay_IsNotReportedAsStuck()
+    {
+        var (scene, far) = WhileASlowSnapshotIsSent(isReadReplica: true);
+        scene.Link.SlowOnlyTo = null;
+        scene.Late.Start();
+        scene.Cluster.Run(TimeSpan.FromSeconds(30));
+        scene.Leader.Status.CatchingUp.Single(report => report.Member == far.Id).Should().Match<CatchUp>(static report => report.BytesDone == 0 && report.Problem == CatchUpProblem.None);
+    }
+
+    [Fact]
+    public void Voter_WhoseSnapshotsFail_DoesNotKeepItsSuccessorFromOne()
+    {
+        var (scene, far) = WhileASlowSnapshotIsSent(isReadReplica: false);
+        scene.Link.BytesPerSecond = 8_000;
+        scene.Late.StoreOptions.BeforeCall = call =>
+        {
+            if (call == Simulation.StoreCall.Write && scene.Count(TraceKind.SnapshotSendStarted) > 1)
+                throw new StorageException(StorageFailure.NoSpace, "full");
+        };
+        scene.Late.Start();
+        scene.Cluster.Run(TimeSpan.FromMinutes(4));
+        (far.Status.AppliedIndex, scene.Late.IsAlive).Should().Be((scene.Leader.Status.AppliedIndex, true));
     }
 
     /// <summary>The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so on.</summary>
@@ -210,6 +228,19 @@ public sealed class SnapshotLinkTests
         compression.TryRead(chunk with { Records = plain }, out _).Should().BeFalse();
         compression.TryRead(chunk, out var records).Should().BeTrue();
         records.ToArray().Should().Equal(plain);
+    }
+
+    /// <summary>It has the only place, and takes about 40 s.</summary>
+    private static (LateMember Scene, TestMember Far) WhileASlowSnapshotIsSent(bool isReadReplica)
+    {
+        var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1, StrictReconfigCheck = false });
+        scene.Write(100, () => scene.Noise(10_000));
+        var added = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], IsReadReplica = isReadReplica };
+        scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Call((node, id) => node.TryAsk(id, added)));
+        (scene.Link.SlowOnlyTo, scene.Link.BytesPerSecond) = (added.Member, 20_000);
+        var far = scene.Cluster.Join(added.Member, "m9");
+        scene.UntilSent(100_000);
+        return (scene, far);
     }
 
     private static LateMember Midway() => StartUntilMidway(new LateMember(LateMember.ShortLog));

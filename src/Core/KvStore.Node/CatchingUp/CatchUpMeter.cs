@@ -44,6 +44,12 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             _failure = null;
     }
 
+    public void OnSnapshotPostponed()
+    {
+        _transfer = null;
+        _samples.Clear();
+    }
+
     public void OnSnapshotFinished(LogIndex index, CatchUpProblem outcome)
     {
         var bytes = _transfer?.BytesDone ?? 0;

@@ -38,6 +38,8 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
 
     public void OnSnapshotAdvanced(MemberId to, LogIndex index, long bytes) => MeterOf(to)?.OnSnapshotAdvanced(index, bytes, StoreBytes());
 
+    public void OnSnapshotPostponed(MemberId to) => MeterOf(to)?.OnSnapshotPostponed();
+
     public void OnSnapshotFinished(MemberId to, LogIndex index, CatchUpProblem outcome) => MeterOf(to)?.OnSnapshotFinished(index, outcome);
 
     /// <returns>The value of <see cref="NodeStatus.CatchUpReports"/>.</returns>

@@ -175,6 +175,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case ConsensusEvent.SnapshotAdvanced advanced:
                 _catchUps.OnSnapshotAdvanced(advanced.To, advanced.Index, advanced.Bytes);
                 break;
+            case ConsensusEvent.SnapshotPostponed postponed:
+                _catchUps.OnSnapshotPostponed(postponed.To);
+                break;
             case ConsensusEvent.CatchUpReported reported:
                 _catchUps.OnReport(reported.By, reported.Report);
                 break;

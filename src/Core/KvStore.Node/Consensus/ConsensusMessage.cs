@@ -98,6 +98,9 @@ internal abstract record ConsensusEvent
     /// <summary>A member has acknowledged so many bytes of the records of a snapshot.</summary>
     public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
 
+    /// <summary>The snapshot has given way to that of another member, and will begin anew. For raft, it is still being sent.</summary>
+    public sealed record SnapshotPostponed(MemberId To) : ConsensusEvent;
+
     /// <summary>A peer reports how far this member has caught up.</summary>
     public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 

@@ -15,12 +15,17 @@ internal sealed class SnapshotSender(
     /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
     private const int FullsMax = 6;
 
+    /// <summary>A member whose snapshots failed so often in a row interrupts no other. That one may be its successor.</summary>
+    private const int FailuresMax = 3;
+
     private readonly List<BackgroundMessage.SendSnapshot> _waiting = [];
-    private readonly SortedDictionary<MemberId, (Instant Due, int Fulls)> _notBefore = [];
+    private readonly SortedDictionary<MemberId, (Instant Due, int Fulls, int Failures)> _notBefore = [];
     private readonly List<OutgoingSnapshot> _active = [];
     private ulong _id = firstId;
 
     public bool HasWork => _waiting.Count + _active.Count > 0;
+
+    private bool IsFull => _active.Count == options.SnapshotSendsMax;
 
     public static SnapshotRank RankOf(Member? member) => member switch
     {
@@ -72,7 +77,7 @@ internal sealed class SnapshotSender(
         }
 
         // A member that may never come back must not keep another one waiting.
-        if (_waiting.Count > 0 && _active.Count == options.SnapshotSendsMax)
+        if (_waiting.Count > 0 && IsFull)
             _active.Find(outgoing => outgoing.IsStalled(now))?.GiveUp();
         Start(store, now);
     }
@@ -85,7 +90,7 @@ internal sealed class SnapshotSender(
 
     private void Start(IOrderedStore store, Instant now)
     {
-        while (NextDue(now) is { To: var to } request && TryMakePlace(request.Rank))
+        while (NextDue(now) is { To: var to } request)
         {
             _waiting.Remove(request);
             // C15: the receiver would get the same fault, and the two could then outvote a sound member.
@@ -95,6 +100,8 @@ internal sealed class SnapshotSender(
                 continue;
             }
 
+            if (IsFull && ToGiveWayTo(request) is { } lesser)
+                Postpone(lesser);
             // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
             if (catalog.TryCopy(store) is not { } copy)
             {
@@ -114,23 +121,31 @@ internal sealed class SnapshotSender(
         foreach (var request in _waiting)
         {
             var isDue = !_notBefore.TryGetValue(request.To, out var pause) || now >= pause.Due;
-            if (isDue && (next is null || request.Rank < next.Rank))
+            if (isDue && (next is null || request.Rank < next.Rank) && (!IsFull || ToGiveWayTo(request) is not null))
                 next = request;
         }
 
         return next;
     }
 
-    private bool TryMakePlace(SnapshotRank rank)
+    /// <summary>Of the transfers with the worst rank, the one that began last, because it loses the least.</summary>
+    private OutgoingSnapshot? ToGiveWayTo(BackgroundMessage.SendSnapshot request)
     {
-        if (_active.Count < options.SnapshotSendsMax)
-            return true;
-        // The one that began last loses the least.
-        if (_active.FindLast(outgoing => outgoing.Request.Rank > rank && outgoing.Outcome is null) is not { } lesser)
-            return false;
-        Interrupt(lesser, "a member that the cluster needs more gets its snapshot first");
-        _waiting.Add(lesser.Request);
-        return true;
+        OutgoingSnapshot? worst = null;
+        foreach (var outgoing in _active)
+        {
+            if (outgoing.Outcome is null && outgoing.Request.Rank > request.Rank && (worst is null || outgoing.Request.Rank >= worst.Request.Rank))
+                worst = outgoing;
+        }
+
+        return _notBefore.GetValueOrDefault(request.To).Failures < FailuresMax ? worst : null;
+    }
+
+    private void Postpone(OutgoingSnapshot outgoing)
+    {
+        Interrupt(outgoing, "a member that the cluster needs more gets its snapshot first");
+        _waiting.Add(outgoing.Request);
+        consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotPostponed(outgoing.To)));
     }
 
     private void Interrupt(OutgoingSnapshot outgoing, string why)
@@ -149,11 +164,12 @@ internal sealed class SnapshotSender(
     private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now)
     {
         // Each attempt costs a copy of the store, and a disk that was full several times will hardly be emptied soon.
-        var fulls = failure == CatchUpProblem.MemberDiskFull ? Math.Min(_notBefore.GetValueOrDefault(to).Fulls + 1, FullsMax) : 0;
+        var earlier = _notBefore.GetValueOrDefault(to);
+        var fulls = failure == CatchUpProblem.MemberDiskFull ? Math.Min(earlier.Fulls + 1, FullsMax) : 0;
         if (failure == CatchUpProblem.None)
             _notBefore.Remove(to);
         else
-            _notBefore[to] = (now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))), fulls);
+            _notBefore[to] = (now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))), fulls, Math.Min(earlier.Failures + 1, FailuresMax));
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }
