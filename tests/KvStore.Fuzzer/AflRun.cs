@@ -47,13 +47,17 @@ internal sealed partial class AflRun(string folder)
         // The target is no native program, and reports its failures itself. The machine's settings stay as they are.
         foreach (var variable in new[] { "AFL_SKIP_BIN_CHECK", "AFL_I_DONT_CARE_ABOUT_MISSING_CRASHES", "AFL_SKIP_CPUFREQ", "AFL_NO_AFFINITY", "AFL_NO_UI" })
             start.Environment[variable] = "1";
+        var clock = Stopwatch.StartNew();
         using var afl = Process.Start(start)!;
         using (var log = File.Create(PathOf("afl.log")))
             afl.StandardOutput.BaseStream.CopyTo(log);
         afl.WaitForExit();
 
-        var problem = $"the run has ended early; see {PathOf("afl.log")}. If the target has hung for {HangSeconds} s or lost its process, {PathOf("out/default/.cur_input")} is the cause.";
-        return (Figures(), afl.ExitCode == 0 ? null : problem);
+        // After a signal, afl-fuzz ends as if its time were over.
+        if (afl.ExitCode == 0 && (clock.Elapsed >= time || FailedInputs.Any()))
+            return (Figures(), null);
+        var last = File.Exists(PathOf("out/default/.cur_input")) ? Convert.ToHexString(File.ReadAllBytes(PathOf("out/default/.cur_input"))) : "none";
+        return (Figures(), $"The run has ended early; see {PathOf("afl.log")}. A hang of {HangSeconds} s or a lost process does that. The last input: {last}");
     }
 
     /// <summary>The assemblies of src, but the generated messages.</summary>

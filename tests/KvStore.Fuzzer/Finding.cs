@@ -7,7 +7,7 @@ namespace KvStore.Fuzzer;
 internal sealed record Finding(byte[] Input, Exception? Failure)
 {
     private string Place => Failure is null ? "" : $"{Failure.GetType()} {string.Join(' ', new StackTrace(Failure, fNeedFileInfo: true).GetFrames()
-        .Where(static frame => frame.GetFileName() is not null).Take(2).Select(static frame => $"{frame.GetFileName()}:{frame.GetFileLineNumber()}"))}";
+        .Where(static frame => frame.GetFileName() is { } file && Path.GetFileName(file) != "Check.cs").Take(2).Select(static frame => $"{frame.GetFileName()}:{frame.GetFileLineNumber()}"))}";
 
     /// <summary>Describes each finding, and saves its smallest input in the folder.</summary>
     public static IEnumerable<string> Among(IEnumerable<byte[]> inputs, FuzzTarget target, string folder)

@@ -21,8 +21,12 @@ public sealed class ArchiveTarget : FuzzTarget
     private const ulong History = ArchivedCluster.DefaultHistory;
     private const int NumbersEnd = 72;
 
-    /// <summary>In the header's unused byte: the body is the plain length and the compressed bytes.</summary>
-    private const byte Compressed = 1;
+    // Flags in the header's unused byte. The body is the plain length and the stored bytes; the frame has a key; it ends a merged object.
+    private const byte AsStored = 1;
+    private const byte Encrypted = 2;
+    private const byte Merges = 4;
+
+    private static readonly ArchiveKeys _keys = ArchivedCluster.KeysOf('1');
 
     public override IEnumerable<byte[]> StartingInputs()
     {
@@ -40,23 +44,34 @@ public sealed class ArchiveTarget : FuzzTarget
 
         using var codec = new FrameCodec(1 << 20);
         var frames = scene.Store.Objects.Values.Select(FrameOf).OrderBy(static frame => frame.Header.Kind).ToList();
-        byte[] Plain(ArchiveFrame frame) => [.. frame.Bytes.Span[..NumbersEnd], .. frame.Header.Kind == FrameKind.Base ? [] : codec.Open(frame, ArchiveKeys.None).Span];
-        yield return Parts.Join(frames.Select(Plain));
+        byte[] Plain(ArchiveFrame frame, int how = 0) =>
+            [.. frame.Bytes.Span[..7], (byte)how, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Header.Kind == FrameKind.Base ? [] : codec.Open(frame, ArchiveKeys.None).Span];
+        yield return Parts.Join(frames.Select(frame => Plain(frame)));
+        yield return Parts.Join(frames.Select(frame => Plain(frame, frame.Header.Kind == FrameKind.History ? 0 : Encrypted | (frame.Header.Number == 2 ? Merges : 0))));
         yield return Parts.Join(frames.Select(frame => frame.Header.Kind != FrameKind.Part ? Plain(frame)
-            : [.. frame.Bytes.Span[..7], Compressed, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Bytes.Span[136..140], .. frame.Body]));
+            : [.. frame.Bytes.Span[..7], AsStored, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Bytes.Span[136..140], .. frame.Body]));
     }
 
     [Fact]
     public void Base_WithAnImpossibleRevision_IsAFault() => Run(Parts.Join(Header(FrameKind.History), Header(FrameKind.Base, revision: long.MaxValue))).Should().BeFalse();
 
-    /// <summary>A frame of Zstandard that claims a gigabyte, and has one empty block.</summary>
+    /// <summary>A frame of Zstandard that claims 60 MB, and has one block of 2 KiB.</summary>
     [Fact]
     public void Body_ThatClaimsMoreThanItCanHold_CostsNoMemory() =>
-        Run([.. Header(FrameKind.History, how: Compressed), .. Convert.FromHexString("40000000" + "28B52FFD" + "A0" + "00000040" + "010000")]).Should().BeFalse();
+        Run([.. Header(FrameKind.History, how: AsStored), .. Convert.FromHexString("03C00000" + "28B52FFD" + "A0" + "0000C003" + "014000"), .. new byte[2048]]).Should().BeFalse();
+
+    [Fact]
+    public void Body_ThatIsAsLargeAsItClaims_IsOpened()
+    {
+        using var codec = new FrameCodec(0);
+        var bytes = codec.Seal("", new FrameHeader { Kind = FrameKind.Part, History = History }, new byte[20 << 20], ArchiveKeys.None, static () => 1).Bytes.ToArray();
+        codec.Open(FrameOf(bytes), ArchiveKeys.None).Length.Should().Be(20 << 20);
+    }
 
     protected override bool Read(byte[] input)
     {
-        using var reader = new ArchiveReader(StoreOf(Parts.Split(input)), History, ArchiveKeys.None);
+        var parts = Parts.Split(input).FindAll(static part => part.Length >= NumbersEnd);
+        using var reader = new ArchiveReader(StoreOf(parts), History, parts.Exists(static part => (part[7] & Encrypted) != 0) ? _keys : ArchiveKeys.None);
         var isSound = ArchiveVerification.Of(reader).Faults.Count == 0;
         try
         {
@@ -99,7 +114,7 @@ public sealed class ArchiveTarget : FuzzTarget
     private static MemoryArchiveStore StoreOf(List<byte[]> parts)
     {
         var (store, manifest, baseId) = (new MemoryArchiveStore(), new ByteWriter(), 1UL);
-        foreach (var part in parts.Where(static part => part.Length >= NumbersEnd))
+        foreach (var part in parts)
         {
             var (kind, number) = ((FrameKind)part[6], NumberAt(part, 16));
             var previous = kind is FrameKind.Segment or FrameKind.Base ? store.Read(ArchiveNames.OfSegment(History, number - 1))?[^FrameHash.Bytes..] : null;
@@ -112,6 +127,8 @@ public sealed class ArchiveTarget : FuzzTarget
                 FrameKind.Base => ArchiveNames.OfBase(History, number, NumberAt(part, 24), end, baseId++),
                 _ => ArchiveNames.OfSegment(History, number),
             }] = frame;
+            if (kind == FrameKind.Segment && (part[7] & Merges) != 0 && store.Read(ArchiveNames.OfSegment(History, number - 1)) is { } before)
+                store.Objects[ArchiveNames.OfMerged(History, number - 1, number, end.Time)] = [.. before, .. frame];
             if (kind == FrameKind.Part)
                 manifest.WriteMessageField(1, frame.AsSpan(^FrameHash.Bytes));
             else if (kind == FrameKind.Base)
@@ -125,11 +142,20 @@ public sealed class ArchiveTarget : FuzzTarget
     private static byte[] Seal(byte[] numbers, byte[]? previous, byte[] body)
     {
         using var compressor = new Compressor(1);
-        var isCompressed = numbers[7] == Compressed && body.Length >= sizeof(uint);
+        var isCompressed = (numbers[7] & AsStored) != 0 && body.Length >= sizeof(uint);
         var packed = isCompressed ? body[sizeof(uint)..] : compressor.Wrap(body).ToArray();
-        byte[] frame = [.. numbers, .. previous ?? new byte[FrameHash.Bytes], .. new byte[ArchiveFrame.HeaderBytes - NumbersEnd - FrameHash.Bytes], .. packed];
+        var isEncrypted = (numbers[7] & Encrypted) != 0;
+        var tag = new byte[isEncrypted && !isCompressed ? 16 : 0];
+        byte[] frame = [.. numbers, .. previous ?? new byte[FrameHash.Bytes], .. new byte[ArchiveFrame.HeaderBytes - NumbersEnd - FrameHash.Bytes], .. packed, .. tag];
+        BinaryPrimitives.WriteUInt64BigEndian(frame.AsSpan(104), isEncrypted ? _keys.CurrentId : 0);
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(136), isCompressed ? BinaryPrimitives.ReadInt32BigEndian(body) : body.Length);
-        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(140), packed.Length);
+        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(140), packed.Length + tag.Length);
+        if (tag.Length > 0)
+        {
+            using var cipher = new AesGcm(_keys.Derive("", _keys.CurrentId, new byte[ArchiveFrame.SaltBytes]), tag.Length);
+            cipher.Encrypt(new byte[12], packed, frame.AsSpan(ArchiveFrame.HeaderBytes, packed.Length), frame.AsSpan(^tag.Length), frame.AsSpan(0, ArchiveFrame.HeaderBytes));
+        }
+
         return [.. frame, .. SHA256.HashData(frame)];
     }
 }

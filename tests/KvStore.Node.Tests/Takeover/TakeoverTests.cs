@@ -236,6 +236,14 @@ public sealed class TakeoverTests
     }
 
     [Fact]
+    public void Marker_ForAConversionThatWasDeleted_IsNotWritten()
+    {
+        var member = Stopped(seed: 6, (8, 6, 2), (8, 6, 2), (8, 6, 2)).Members[0];
+        Invoking(() => TakeoverFiles.Take(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*start again to convert them");
+        member.Disk.Exists(Marker).Should().BeFalse();
+    }
+
+    [Fact]
     public void OwnDirectory_WithAStrayDatabaseOfEtcd_IsOpened_ButNotWithEtcdsLog()
     {
         var cluster = TestCluster.Found(1, seed: 7);

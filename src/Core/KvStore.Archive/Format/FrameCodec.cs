@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using KvStore.Primitives;
@@ -12,8 +13,8 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
     private const int CompressionLevel = 1;
 
-    /// <summary>Zstandard needs four bytes for a block of 128 KiB (RFC 8878, section 3.1.1.2). A larger claim must not cost memory.</summary>
-    private const int ExpansionMax = 32 << 10;
+    /// <summary>A frame only claims its length. If that is larger than any usual object, the body is first measured without keeping it.</summary>
+    private const int BelievedBytes = 16 << 20;
 
     private const int TagBytes = 16;
 
@@ -60,8 +61,12 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
         var packed = frame.Header.KeyId == 0 ? frame.Body : Decrypt(frame, keys);
         try
         {
-            if (frame.PlainBytes > Math.Min(Array.MaxLength, (long)ExpansionMax * packed.Length) || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes)
+            if (frame.PlainBytes > Array.MaxLength || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes
+                || (frame.PlainBytes > BelievedBytes && !Holds(packed, frame.PlainBytes)))
+            {
                 throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
+            }
+
             _result.Clear(keptBytesMax);
             var plain = _result.Take((int)frame.PlainBytes);
             _result.TruncateTo((_decompressor ??= new()).Unwrap(packed, plain));
@@ -80,6 +85,21 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     {
         _compressor?.Dispose();
         _decompressor?.Dispose();
+    }
+
+    private static bool Holds(ReadOnlySpan<byte> packed, long plainBytes)
+    {
+        using var decompressor = new Decompressor();
+        var piece = new byte[64 << 10];
+        OperationStatus status;
+        do
+        {
+            status = decompressor.UnwrapStream(packed, piece, out var read, out var written);
+            packed = packed[read..];
+            plainBytes -= written;
+        }
+        while (status == OperationStatus.DestinationTooSmall && plainBytes >= 0);
+        return status == OperationStatus.Done && plainBytes == 0;
     }
 
     private ReadOnlySpan<byte> Decrypt(ArchiveFrame frame, ArchiveKeys keys)

@@ -1,6 +1,5 @@
 using System.Text;
 using KvStore.Platform;
-using KvStore.Primitives;
 
 namespace KvStore.Node;
 
@@ -76,7 +75,6 @@ public static class EtcdRemains
 
     private static void SetAside(IFileSystem files, NodeOptions etcd)
     {
-        Check.That(TakeoverFiles.IsTakenOver(files, etcd), "T-1: etcd's files stay as they are while they are the member's data");
         if (!files.Exists(TakeoverFiles.DatabaseOf(etcd)) || HasNote(files, etcd))
             return;
         files.Rename(TakeoverFiles.DatabaseOf(etcd), OldDatabaseOf(etcd));

@@ -1,6 +1,5 @@
 using System.Text;
 using KvStore.Platform;
-using KvStore.Primitives;
 
 namespace KvStore.Node;
 
@@ -87,7 +86,8 @@ public static class TakeoverFiles
     public static void Take(IFileSystem files, NodeOptions etcd)
     {
         var own = Converted(etcd);
-        Check.That(HasStore(files, own), "only a complete conversion gets the marker");
+        if (!HasStore(files, own))
+            throw Refuse($"the converted store {own.StoreDirectory} is missing, so etcd's files stay the member's data; start again to convert them");
         Ensure(files, MarkerOf(etcd), etcd.DataDirectory);
         Ensure(files, TakenIn(own.StoreDirectory), own.StoreDirectory);
         // If the log is missing, the start says so.
