@@ -47,6 +47,14 @@ public sealed class RaftStateTests
         core.TryTakeReady(out _).Should().BeFalse();
     }
 
+    // Otherwise the member could vote, or lead, in a term that has had a leader.
+    [Fact]
+    public void Start_EntriesOfALaterTermThanTheHardState_RaiseTheTerm()
+    {
+        var state = RaftState.Founding(Three) with { Entries = [new LogEntry(new Term(5), new LogIndex(2), LogEntryKind.Command, default)] };
+        new RaftCore(new RaftOptions { Self = new MemberId(1) }, state, new Prng(1)).Term.Should().Be(new Term(5));
+    }
+
     [Fact]
     public void Start_FounderWithoutTheFoundersEntry_BreaksAnInvariant() => Invoking(() => new RaftCore(
         new RaftOptions { Self = new MemberId(1) }, RaftState.Joining() with { Membership = Three }, new Prng(1))).Should().ThrowExactly<InvariantBrokenException>();

@@ -144,6 +144,17 @@ public sealed class RaftLogTests
         log.Tail.Persisted.Should().Be(new LogIndex(1));
     }
 
+    [Fact]
+    public void TermRuns_AreListedUpToAnIndex_AndCanAllBeCut()
+    {
+        var runs = new TermRuns();
+        runs.Add(new LogIndex(1), new Term(1));
+        runs.Add(new LogIndex(5), new Term(2));
+        runs.UpTo(new LogIndex(4)).Should().Equal((new LogIndex(1), new Term(1)));
+        runs.CutFrom(new LogIndex(1));
+        runs.UpTo(new LogIndex(9)).Should().BeEmpty();
+    }
+
     // R12, RAFT-6: what is committed but not on this disk is not applied.
     [Fact]
     public void TakeEntriesToApply_CommittedButNotOnDisk_TakesNothing()

@@ -154,23 +154,22 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         return isNews;
     }
 
-    /// <summary>False if the answer is outdated. <paramref name="agreement"/> is the last index at which the logs may match.</summary>
-    public bool Rejected(LogIndex index, LogIndex agreement)
+    /// <summary>An outdated answer changes nothing. <paramref name="agreement"/> is the last index at which the logs may match.</summary>
+    public void Rejected(LogIndex index, LogIndex agreement)
     {
         if (State == ReplicationState.Snapshot || index <= Match)
-            return false;
+            return;
         if (State == ReplicationState.Replicate)
         {
             Become(ReplicationState.Probe);
-            return true;
+            return;
         }
 
         if (index.Next != Next)
-            return false;
+            return;
         Next = LogIndex.Max(LogIndex.Min(index, agreement.Next), Match.Next);
         _probeSent = IsProbeOpen = false;
         _mustSend = true;
-        return true;
     }
 
     /// <summary>The peer is alive, so a lost message must not stop replication for ever.</summary>
