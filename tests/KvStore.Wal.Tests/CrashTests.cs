@@ -100,6 +100,22 @@ public sealed class CrashTests
         fixture.Recover().ToString().Should().Be(reported.ToString());
     }
 
+    /// <summary>WAL-2, for every call of the disk: also while a segment is sealed or begun.</summary>
+    [Fact]
+    public void NthCall_Fails_NothingMoreIsWritten()
+    {
+        for (var nth = 1; nth <= 30; nth++)
+        {
+            var fixture = new LogFixture();
+            var log = fixture.Open();
+            fixture.Disk.FaultOnce(nth, DiskFault.FailIo);
+            Invoking(() => log.Append(null, LogFixture.Entries(1, 40, bytes: 2000))).Should().ThrowExactly<StorageException>();
+            var calls = fixture.Disk.Calls;
+            Invoking(log.Sync).Should().ThrowExactly<StorageException>().WithMessage("the log failed earlier*");
+            fixture.Disk.Calls.Should().Be(calls);
+        }
+    }
+
     /// <summary>D6: a full disk stops the log; with space again it opens with everything synced.</summary>
     [Fact]
     public void DiskFull_ThenFreed_BootsWithEverythingSynced()

@@ -136,6 +136,21 @@ public sealed class DamageTests
         fixture.OpenRefused().Should().Contain("its entries up to 3 were committed");
     }
 
+    /// <summary>No later record proves that it was synced, and no single bit explains it. But a torn write would have left zeros.</summary>
+    [Fact]
+    public void LastRecord_CompleteButWithSeveralWrongBits_IsRefused()
+    {
+        var fixture = new LogFixture();
+        var log = fixture.Open();
+        log.Append(null, LogFixture.Entries(1, 1, bytes: 100));
+        log.Sync();
+        var path = fixture.Segments()[0];
+        var last = fixture.Disk.ReadAll(path).AsSpan().LastIndexOfAnyExcept((byte)0);
+        fixture.Disk.FlipBit(path, last - 1, 7);
+        fixture.Disk.FlipBit(path, last - 9, 7);
+        fixture.OpenRefused().Should().Contain("a complete record has a wrong checksum");
+    }
+
     /// <summary>A segment of another member's log, or of another time, does not fit into this one.</summary>
     [Fact]
     public void ForeignSegment_InPlaceOfOurs_Refused()

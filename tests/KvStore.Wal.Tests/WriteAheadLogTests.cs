@@ -231,6 +231,82 @@ public sealed class WriteAheadLogTests
         Invoking(() => _fixture.Open()).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
     }
 
+    /// <summary>A reader and a writer that changed together would pass all other tests, and refuse the logs of earlier releases.</summary>
+    [Fact]
+    public void Checksum_CoversThePlaceTheFieldsAndThePayload()
+    {
+        byte[] frame = [.. new byte[RecordFrame.HeaderBytes], 5, 6, 7];
+        byte[] covered = [.. BitConverter.GetBytes(2UL), .. BitConverter.GetBytes(64L), 3, 0, 0, 0, 9, 0, 0, 0, 4, 0, 0, 0, 5, 6, 7];
+        RecordFrame.Finish(frame, payloadLength: 3, sequence: 2, offset: 64, previous: 9, durableBefore: 32);
+        frame.Should().Equal([3, 0, 0, 0, .. BitConverter.GetBytes(Crc32C.Of(covered)), .. covered[20..]]);
+    }
+
+    [Fact]
+    public void Sync_ReportsTheBytesOfItsBatch()
+    {
+        var trace = new LastEvent();
+        using var log = WriteAheadLog.Open(_fixture.Disk, LogFixture.Directory, _fixture.Options, trace, out _);
+        log.Append(null, Entries(1, 2, bytes: 14));
+        log.Sync();
+        (trace.Event.Kind, trace.Event.B).Should().Be((TraceKind.WalSynced, 2UL * 48));
+    }
+
+    [Fact]
+    public void Append_OfMoreThanTheBuffer_WritesBeforeTheSync()
+    {
+        var fixture = new LogFixture(segmentBytes: 1 << 20);
+        using var log = fixture.Open();
+        log.Append(null, Entries(1, 100, bytes: 1000));
+        fixture.Disk.ReadAll(fixture.Segments()[0]).AsSpan().LastIndexOfAnyExcept((byte)0).Should().BeGreaterThan(100_000 - fixture.Options.BufferBytesMax);
+    }
+
+    [Fact]
+    public void Marks_WithoutEntriesBetweenThem_StayWithinTheirSegments()
+    {
+        using var log = _fixture.Open();
+        for (var index = 1UL; index <= 200; index++)
+            log.MarkSnapshot(new LogIndex(index), new Term(1));
+        log.Sync();
+        _fixture.Segments().Max(path => _fixture.Disk.ReadAll(path).Length).Should().Be(4096);
+    }
+
+    [Fact]
+    public void Open_AfterATornWrite_CountsItsBytes_AndReservesTheSegmentAgain()
+    {
+        _fixture.Open();
+        var path = _fixture.Segments()[0];
+        var bytes = _fixture.Disk.ReadAll(path);
+        var end = (int)(RecordFrame.SizeOf(RecordBuffer.HeadPayloadBytes) + RecordBuffer.HardStateSize + RecordFrame.SizeOf(LogMark.None.PayloadBytes));
+        new byte[] { 100, 0, 0, 0, 7 }.CopyTo(bytes, end);
+        _fixture.Disk.WriteAll(path, bytes);
+        _fixture.Recover();
+        (_fixture.Recovered.RepairedBytes, _fixture.Disk.ReadAll(path).Length).Should().Be((5, 4096));
+    }
+
+    [Fact]
+    public void Mark_ThatEmptiesALongLog_IsItsStart_AlsoBelowEntriesThatWereUnloaded()
+    {
+        _fixture.Options = _fixture.Options with { LoadedBytesMax = 300 };
+        var log = _fixture.Open();
+        log.Append(State(1, commit: 20), Entries(1, 20));
+        log.MarkSnapshot(new LogIndex(5), new Term(9));
+        log.Append(State(9, commit: 5), []);
+        log.Sync();
+        _fixture.Recover();
+        _fixture.Recovered.Start.Should().Be(new WalSnapshot(new LogIndex(5), new Term(9)));
+    }
+
+    [Fact]
+    public void Open_WithOneEntryAboveTheLimit_LeavesItOnDisk()
+    {
+        _fixture.Options = _fixture.Options with { LoadedBytesMax = 300 };
+        var log = _fixture.Open();
+        log.Append(State(1, commit: 1), Entries(1, 1, bytes: 1000));
+        log.Sync();
+        _fixture.Recover();
+        (_fixture.Recovered.Start.Index, _fixture.Recovered.Entries.Count).Should().Be((new LogIndex(1), 0));
+    }
+
     [Fact]
     public void Append_SteadyState_AllocatesNothing()
     {
@@ -260,5 +336,12 @@ public sealed class WriteAheadLogTests
         actual.Select(e => (e.Index, e.Term, e.Kind)).Should().Equal(expected.Select(e => (e.Index, e.Term, e.Kind)));
         for (var i = 0; i < expected.Count; i++)
             actual[i].Data.ToArray().Should().Equal(expected[i].Data.ToArray());
+    }
+
+    private sealed class LastEvent : ITraceSink
+    {
+        public TraceEvent Event { get; private set; }
+
+        public void Emit(in TraceEvent traceEvent) => Event = traceEvent;
     }
 }

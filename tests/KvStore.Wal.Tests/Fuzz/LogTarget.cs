@@ -37,6 +37,20 @@ public sealed class LogTarget : FuzzTarget
     public void Entry_WithALowerTermThanTheMark_IsRefused() =>
         Run(Parts.Join(Head(1, first: 1), Part([(byte)RecordType.Mark, 1], 4, 9), Part([(byte)RecordType.Entry, 1], 8, 5))).Should().BeFalse();
 
+    [Theory]
+    [InlineData(0xA1, true)]
+    [InlineData(0xA2, false)]
+    public void OldSegment_IsRead_OnlyIfItIsOfThisMember(ulong member, bool isRead) => Run(Parts.Join(
+        Part([(byte)RecordType.Head, RecordBuffer.FormatVersion], 1, 1, Identity.Cluster.Value, member), Part([(byte)RecordType.Entry, 1], 1, 1), Part([(byte)RecordType.Seal]),
+        Head(2, first: 2), Part([(byte)RecordType.HardState], 1, 0, 1), Part([(byte)RecordType.Mark, 0], 1, 1, 0, 0, 1, 1))).Should().Be(isRead);
+
+    [Fact]
+    public void Entry_AtTheMark_IsRefused() =>
+        Run(Parts.Join(Head(1, first: 1), Part([(byte)RecordType.Mark, 1], 4, 1), Part([(byte)RecordType.Entry, 1], 1, 4))).Should().BeFalse();
+
+    [Fact]
+    public void Mark_WithTwoTermsForOneEntry_IsInvalid() => LogMark.Read(Part([(byte)RecordType.Mark, 0], 4, 2, 3, 1, 3, 2).AsSpan(1)).Should().BeNull();
+
     /// <summary>The start does not read a segment that is only kept for other members.</summary>
     [Fact]
     public void Entry_ThatIsTooShort_InAnOldSegment_IsRefused() => Run(Parts.Join(
