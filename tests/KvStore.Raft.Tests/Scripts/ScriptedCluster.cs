@@ -51,6 +51,7 @@ internal sealed class ScriptedCluster
             case "release-apply": _applyHeld.Remove(command.Number(0)); break;
             case "step": Member(command).Core.Step(RawMessage(command)); break;
             case "unreachable": Member(command).Core.PeerUnreachable(new MemberId(command.Number(1))); break;
+            case "sick": Member(command).Core.Fitness = Fitness.Sick; break;
             case "compact": Member(command).Compact(new LogIndex(command.Number(1))); break;
             case "send-snapshot": SendSnapshot(command); break;
             case "offer-snapshot": OfferSnapshot(command); break;
