@@ -91,7 +91,9 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         if (process is null || !Directory.Exists("/proc/" + process))
         {
             await Podman.CommandAsync("restart", container);
-            _processes[name] = process = (await Podman.CommandAsync("inspect", "--format={{.State.Pid}}", container)).Trim();
+            // This fails if the pod's process ends at that moment. Like one that has ended, it gets no process, and is started again in the next round.
+            var inspected = await Podman.AttemptAsync("inspect", "--format={{.State.Pid}}", container);
+            _processes[name] = process = inspected.Errors.Contains("no such process", StringComparison.Ordinal) ? "0" : inspected.OutputOfSuccess("podman inspect").Trim();
         }
 
         var probes = _translator.ProbesOf(pod);
