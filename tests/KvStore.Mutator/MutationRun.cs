@@ -37,9 +37,10 @@ internal sealed class MutationRun(string project, MutationOptions options)
             verdicts[mutant.Name] = await JudgeAsync(code.Compile(mutant), judges);
             if (verdicts[mutant.Name] == Survived)
                 Console.WriteLine($"{Survived} {mutant.Place}\n  {mutant.Name}");
+            Save(sample, verdicts);
         });
 
-        await File.WriteAllLinesAsync(_report, sample.Select(mutant => $"{mutant.Name}\t{mutant.Place}\t{verdicts[mutant.Name]}"));
+        Save(sample, verdicts);
         var (harmless, survived) = (sample.Count(mutant => verdicts[mutant.Name] == Harmless), sample.Count(mutant => verdicts[mutant.Name] == Survived));
         Console.WriteLine($"{project}: {sample.Count - harmless - survived} killed, {harmless} listed as harmless, {survived} survived; all are in {_report}");
         return (sample.Count - survived, survived);
@@ -54,6 +55,13 @@ internal sealed class MutationRun(string project, MutationOptions options)
         }
 
         return Survived;
+    }
+
+    /// <summary>After each mutant, so that --survivors can go on with a run that was interrupted.</summary>
+    private void Save(List<Mutant> sample, ConcurrentDictionary<string, string> verdicts)
+    {
+        lock (verdicts)
+            File.WriteAllLines(_report, sample.Select(mutant => $"{mutant.Name}\t{mutant.Place}\t{verdicts.GetValueOrDefault(mutant.Name, "not tried")}"));
     }
 
     private List<Judge> JudgesOf(byte[] sound)

@@ -155,6 +155,15 @@ public sealed class RaftLogTests
         runs.UpTo(new LogIndex(9)).Should().BeEmpty();
     }
 
+    // A follower takes entries beyond its limit only after a heartbeat that has committed nothing.
+    [Fact]
+    public void CommitTo_SaysWhetherTheCommitIndexHasMoved()
+    {
+        var log = NewLog();
+        log.Append(Entry(1, 1));
+        (log.CommitTo(new LogIndex(1)), log.CommitTo(new LogIndex(1))).Should().Be((true, false));
+    }
+
     // R12, RAFT-6: what is committed but not on this disk is not applied.
     [Fact]
     public void TakeEntriesToApply_CommittedButNotOnDisk_TakesNothing()

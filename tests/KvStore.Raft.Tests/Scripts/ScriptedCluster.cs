@@ -52,6 +52,8 @@ internal sealed class ScriptedCluster
             case "step": Member(command).Core.Step(RawMessage(command)); break;
             case "unreachable": Member(command).Core.PeerUnreachable(new MemberId(command.Number(1))); break;
             case "sick": Member(command).Core.Fitness = Fitness.Sick; break;
+            case "slow": Member(command).Core.Fitness = Fitness.Slow; break;
+            case "others": Say(Member(command).Core.FitnessOfOthers); break;
             case "compact": Member(command).Compact(new LogIndex(command.Number(1))); break;
             case "send-snapshot": SendSnapshot(command); break;
             case "offer-snapshot": OfferSnapshot(command); break;
