@@ -78,6 +78,15 @@ public sealed class AlarmTests : IDisposable
         _machine.Apply(new Primitives.LogEntry(new(1), new(1), Primitives.LogEntryKind.Command, command.ToArray())).Error.Should().Be(EtcdErrors.MalformedRequest);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Alarm_BlamesMemory_OnlyIfItsRequestDoes(bool isOfMemory)
+    {
+        _machine.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmAction.Activate, MemberID = 7, Alarm = AlarmType.Nospace, IsOfMemory = isOfMemory });
+        _machine.Applier.OutOfMemory.Should().HaveCount(isOfMemory ? 1 : 0);
+    }
+
     [Fact]
     public void UnknownAction_IsAnUnknownMethod() =>
         _machine.Alarm((AlarmAction)5, 1, AlarmType.Nospace).Error.Should().Be(EtcdErrors.UnknownMethod);
