@@ -27,7 +27,7 @@ usage() {
                                 compile the native programs, then run the tests that start them, etcd or MinIO; fetches what they need
 ./build.sh soak [NAME...]       the long runs with new seeds, or those with these names; `soak list` shows them; some need root
 ./build.sh fuzz [NAME...] [--minutes N]
-                                fuzz all parsers, or those with these names, for N (1) minutes each; installs afl++
+                                fuzz all parsers, or those with these names, for N (1) minutes each; `fuzz list` shows them; installs afl++
 ./build.sh mutate [PROJECT...] [--mutants N] [--seed N] [--own-tests] [--survivors]
                                 make N (100) small mistakes in each of Raft, Wal, Mvcc and StateMachine, and show those that no test notices;
                                 --own-tests leaves out the simulator and Node's tests; --survivors tries only what the last run has not killed
@@ -269,7 +269,7 @@ case "${1:-help}" in
   test-e2e) shift; run_tests e2e "$@" ;;
   soak) shift; soak "$@" ;;
   fuzz) shift; fuzz "$@" ;;
-  mutate) shift; build; exec "$MUTATOR" "$@" </dev/null ;;
+  mutate) shift; build tests/KvStore.Mutator; "$MUTATOR" --check-arguments "$@"; build; exec "$MUTATOR" "$@" </dev/null ;;
   test-machines) shift; test_machines "$@" ;;
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;

@@ -13,6 +13,7 @@ fuzz_targets() {
 # The arguments are names of targets, or none for all, and --minutes N for each. As many run at once as there are cores.
 fuzz() {
   local minutes=1 chosen='' line name project class failed
+  [ "$*" != list ] || { fuzz_targets | sort; return; }
   while [ $# != 0 ]; do
     case $1 in
       --minutes) minutes=${2:-}; shift $(($# > 1)) ;;
@@ -35,7 +36,7 @@ fuzz() {
     printf '%s\0' "$PWD/tests/$project/bin/$CONFIGURATION/net10.0/$project.dll" "$class" "$CACHE/fuzz/$name" "$minutes"
   done <<<"$chosen" | { xargs -0 -n 4 -P "$(nproc)" "tests/KvStore.Fuzzer/bin/$CONFIGURATION/net10.0/kvstore-fuzz" || true; } | tee "$CACHE/fuzz.log"
   # A target that has printed nothing has failed, too.
-  failed=$(($(wc -l <<<"$chosen") - $(grep -c ', 0 findings$' "$CACHE/fuzz.log" || true)))
+  failed=$(($(wc -l <<<"$chosen") - $(grep -c ', findings: 0$' "$CACHE/fuzz.log" || true)))
   echo "$(($(wc -l <<<"$chosen") - failed)) passed, $failed failed, 0 skipped"
   [ "$failed" = 0 ]
 }

@@ -56,8 +56,10 @@ internal sealed partial class AflRun(string folder)
         // After a signal, afl-fuzz ends as if its time were over.
         if (afl.ExitCode == 0 && (clock.Elapsed >= time || FailedInputs.Any()))
             return (Figures(), null);
-        var last = File.Exists(PathOf("out/default/.cur_input")) ? Convert.ToHexString(File.ReadAllBytes(PathOf("out/default/.cur_input"))) : "none";
-        return (Figures(), $"The run has ended early; see {PathOf("afl.log")}. A hang of {HangSeconds} s or a lost process does that. The last input: {last}");
+        var last = PathOf("out/default/.cur_input");
+        return (Figures(), afl.ExitCode != 0 && File.Exists(last)
+            ? $"{last}: {Convert.ToHexString(File.ReadAllBytes(last))}\nWith this input, the target has hung for {HangSeconds} s or lost its process. So the input cannot be made smaller."
+            : $"The run has ended early; see {PathOf("afl.log")}.");
     }
 
     /// <summary>The assemblies of src, but the generated messages.</summary>

@@ -34,7 +34,7 @@ internal static class Program
         var end = run.Run(Path.GetFileName(assembly), name, time);
         List<string> findings = [.. Finding.Among(run.FailedInputs, target, folder), .. end.Problem is null ? [] : new[] { end.Problem }];
         // One write, because several targets share the output.
-        Console.Write($"{Path.GetFileName(folder),-14} {end.Figures}, {findings.Count} findings\n{string.Concat(findings.Select(static finding => $"{finding}\n\n"))}");
+        Console.Write($"{Path.GetFileName(folder),-14} {end.Figures}, findings: {findings.Count}\n{string.Concat(findings.Select(static finding => $"{finding}\n\n"))}");
         return findings.Count == 0 ? 0 : 1;
     }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 
 namespace KvStore.Mutator;
 
@@ -8,6 +9,8 @@ internal sealed class Judge
     private const string FailMark = " [FAIL]";
 
     private static readonly TimeSpan _look = TimeSpan.FromMilliseconds(100);
+
+    private static volatile bool _isInterrupted;
 
     private readonly string _project;
     private readonly string[] _arguments;
@@ -31,9 +34,15 @@ internal sealed class Judge
     {
         var sound = await _sound.Value;
         if (sound.Failure is not null)
-            throw new InvalidOperationException($"without any mutation, there is a failure: {sound.Failure}");
+            throw new UnsoundCodeException($"without any mutation, there is a failure; mend it first: {sound.Failure}");
         // Processor time does not depend on what else the machine does. The clock is only for a mutant that waits.
         return (await RunAsync(mutant, (2 * sound.ProcessorTime) + TimeSpan.FromSeconds(3), (10 * sound.Time) + TimeSpan.FromMinutes(2))).Failure;
+    }
+
+    private static void Abandon(Process program)
+    {
+        _isInterrupted = true;
+        program.Kill(entireProcessTree: true);
     }
 
     private static async Task<string?> FirstFailureAsync(Process program)
@@ -80,6 +89,9 @@ internal sealed class Judge
         start.Environment["TMPDIR"] = folder.FullName;
         start.Environment["DOTNET_EnableDiagnostics"] = "0";
         using var program = Process.Start(start)!;
+        // A mutant may loop for ever, so it must not outlive this program.
+        using var onInterrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Abandon(program));
+        using var onTerminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Abandon(program));
         program.BeginErrorReadLine();
         var (clock, used, failure) = (Stopwatch.StartNew(), TimeSpan.Zero, FirstFailureAsync(program));
         using (var looks = new PeriodicTimer(_look))
@@ -88,6 +100,9 @@ internal sealed class Judge
                 used = ProcessorTimeOf(program) ?? used;
         }
 
+        // The signal has ended the program, and ends this one in a moment. That is no verdict.
+        if (_isInterrupted)
+            await new TaskCompletionSource().Task;
         var verdict = new Verdict(failure.IsCompleted ? await failure : $"{_project} hangs", used, clock.Elapsed);
         program.Kill(entireProcessTree: true);
         await failure;
@@ -98,3 +113,5 @@ internal sealed class Judge
 
     private sealed record Verdict(string? Failure, TimeSpan ProcessorTime, TimeSpan Time);
 }
+
+internal sealed class UnsoundCodeException(string message) : Exception(message);

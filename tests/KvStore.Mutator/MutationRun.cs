@@ -23,7 +23,8 @@ internal sealed class MutationRun(string project, MutationOptions options)
     /// <summary>Returns how many mutants are killed or harmless, and how many have survived.</summary>
     public async Task<(int Settled, int Survived)> RunAsync()
     {
-        Directory.CreateDirectory(Folder);
+        foreach (var leftOver in Directory.CreateDirectory(Folder).GetDirectories())
+            leftOver.Delete(recursive: true);
         var code = new CoreProject($"{Judge.FolderOf($"KvStore.{project}.Tests")}/{_assembly}");
         var (judges, all) = (JudgesOf(code.CompileSound()), code.Mutants.ToList());
         // A mutant's place in this order depends on nothing but its name. So a change of the code leaves most of the sample as it was.
@@ -97,4 +98,7 @@ internal sealed record MutationOptions
 
     /// <summary>Does not try again what the last run has killed.</summary>
     public bool HasOnlySurvivors { get; init; }
+
+    /// <summary>For build.sh, before it builds everything.</summary>
+    public bool OnlyChecksArguments { get; init; }
 }

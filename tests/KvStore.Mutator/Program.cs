@@ -15,11 +15,21 @@ internal static class Program
             return 2;
         }
 
+        if (options.OnlyChecksArguments)
+            return 0;
         var (passed, failed) = (0, 0);
-        foreach (var project in projects.Length > 0 ? projects.Distinct() : _projects)
+        try
         {
-            var (settled, survived) = await new MutationRun(project, options).RunAsync();
-            (passed, failed) = (passed + settled, failed + survived);
+            foreach (var project in projects.Length > 0 ? projects.Distinct() : _projects)
+            {
+                var (settled, survived) = await new MutationRun(project, options).RunAsync();
+                (passed, failed) = (passed + settled, failed + survived);
+            }
+        }
+        catch (UnsoundCodeException unsound)
+        {
+            Console.WriteLine(unsound.Message);
+            failed++;
         }
 
         Console.WriteLine($"{passed} passed, {failed} failed, 0 skipped");
@@ -31,6 +41,7 @@ internal static class Program
         [] => (options, projects),
         ["--mutants", var text, .. var rest] when Number(text) is > 0 and var count => Read(rest, options with { Mutants = count }, projects),
         ["--seed", var text, .. var rest] when Number(text) is { } seed => Read(rest, options with { Seed = seed }, projects),
+        ["--check-arguments", .. var rest] => Read(rest, options with { OnlyChecksArguments = true }, projects),
         ["--own-tests", .. var rest] => Read(rest, options with { HasOnlyOwnTests = true }, projects),
         ["--survivors", .. var rest] => Read(rest, options with { HasOnlySurvivors = true }, projects),
         [var name, .. var rest] when Array.Find(_projects, known => known.Equals(name, StringComparison.OrdinalIgnoreCase)) is { } project => Read(rest, options, [.. projects, project]),
