@@ -81,7 +81,7 @@ public sealed class ArchiveRun
         ["archive: the queue's disk failed"] = 5,
         ["archive: writes because this member leads"] = 120,
         ["archive: writes because the leader does not write"] = 65,
-        ["archive: Gap"] = 5,
+        ["archive: Gap"] = 25,
         ["archive: BaseWritten"] = 125,
         ["archive: Merged"] = 500,
         ["archive: Expired"] = 35,

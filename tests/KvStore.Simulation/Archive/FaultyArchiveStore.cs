@@ -8,9 +8,6 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     /// <summary>Longer than a run keeps merged segments, so that late uploads find their names free again.</summary>
     private static readonly TimeSpan DelayMax = TimeSpan.FromSeconds(20);
 
-    /// <summary>Shorter than any run's grace. A merged object that was taken back may be created again, and AR-6 assumes that its deletion is over then.</summary>
-    private static readonly TimeSpan MergedDeletionDelayMax = TimeSpan.FromSeconds(1.5);
-
     /// <summary>The share of calls with a fault.</summary>
     public int FaultPercent { get; set; }
 
@@ -33,10 +30,10 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         var sent = content.ToArray();
-        return Change("upload", DelayMax, () => store.TryCreate(name, sent));
+        return Change("upload", () => store.TryCreate(name, sent));
     }
 
-    public void Delete(string name) => Change("deletion", name.Contains("/merged/", StringComparison.Ordinal) ? MergedDeletionDelayMax : DelayMax, () =>
+    public void Delete(string name) => Change("deletion", () =>
     {
         store.Delete(name);
         return true;
@@ -65,7 +62,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
 
     private T Ask<T>(Func<T> ask) => IsDown || (IsFaulty && world.Chance.Chance(1, 8)) ? throw new StorageException("the store does not answer") : ask();
 
-    private bool Change(string what, TimeSpan delayMax, Func<bool> change)
+    private bool Change(string what, Func<bool> change)
     {
         if (IsDown)
             throw new StorageException("the store does not answer");
@@ -82,7 +79,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 break;
             case 2:
                 world.Sometimes($"fault: {what} delayed");
-                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? delayMax : delayMax / 20), () => Unheard(change));
+                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () => Unheard(change));
                 break;
             case 3:
                 world.Sometimes($"fault: {what} repeated");
@@ -90,7 +87,7 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 return change();
             default:
                 world.Sometimes($"fault: {what} repeated late");
-                world.After(world.Between(TimeSpan.Zero, delayMax), () => Unheard(change));
+                world.After(world.Between(TimeSpan.Zero, DelayMax), () => Unheard(change));
                 return change();
         }
 
