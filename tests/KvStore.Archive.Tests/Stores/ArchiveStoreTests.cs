@@ -37,6 +37,9 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         store.Delete("h/changes/2");
         store.Delete("h/changes/2");
         store.List("h/changes", "").Select(listed => listed.Name).Should().Equal("h/changes/1", "h/changes/3");
+
+        store.TryCreate("h/withdrawn/1", ReadOnlyMemory<byte>.Empty).Should().BeTrue();
+        store.List("h/withdrawn", "").Should().Equal(new ListedObject("h/withdrawn/1", 0));
     }
 
     [Theory]

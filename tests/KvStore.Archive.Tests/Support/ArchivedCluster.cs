@@ -122,6 +122,17 @@ internal sealed class ArchivedCluster
         return states;
     }
 
+    /// <summary>With a kilobyte that does not compress in each key.</summary>
+    public void Fill(int keys)
+    {
+        var chance = new Random(keys);
+        for (var i = 0; i < keys; i++)
+        {
+            Put($"{keys}/{i}", string.Concat(Enumerable.Range(0, 1200).Select(_ => (char)chance.Next(33, 127))));
+            Run(0.25);
+        }
+    }
+
     public ArchivedCluster UntilArchived()
     {
         Cluster.Until(() => Cluster.Alive.Any(member => Health(member) is { IsWriter: true, Problem: null } && !Of(member).Archiver!.HasUnarchivedChanges), "an archive");

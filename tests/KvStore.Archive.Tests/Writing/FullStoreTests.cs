@@ -10,12 +10,12 @@ public sealed class FullStoreTests
     public void BaseThatDoesNotFit_GivesItsSpaceBack_AndIsTriedLessAndLess()
     {
         var archive = new ArchivedCluster(1, keys: ArchivedCluster.KeysOf('1')).UntilArchived();
-        Fill(archive, 40);
+        archive.Fill(40);
         var parts = archive.UntilArchived().Store.Names("/parts/");
         archive.Store.CapacityBytes = archive.Store.UsedBytes + 25_000;
         archive.Keys = ArchivedCluster.KeysOf('2', '1');
         archive.Run(2);
-        Fill(archive, 15);
+        archive.Fill(15);
         archive.Run(1);
 
         archive.ShouldBeWholeAndCurrent();
@@ -32,13 +32,13 @@ public sealed class FullStoreTests
     public void MergeThatDoesNotFit_GivesItsSpaceBack()
     {
         var archive = new ArchivedCluster(1).UntilArchived();
-        Fill(archive, 40);
+        archive.Fill(40);
         archive.UntilArchived().Store.CapacityBytes = archive.Store.UsedBytes + 20_000;
         archive.Run(310);
 
         archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.Merged);
         archive.Store.Names("/merged/").Should().BeEmpty();
-        Fill(archive, 5);
+        archive.Fill(5);
         archive.Run(1);
         archive.ShouldBeWholeAndCurrent();
 
@@ -52,7 +52,7 @@ public sealed class FullStoreTests
     {
         var options = ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(60), BaseInterval = TimeSpan.FromSeconds(10) };
         var archive = new ArchivedCluster(1, options).UntilArchived();
-        Fill(archive, 40);
+        archive.Fill(40);
         archive.Write(25);
         var bases = archive.Store.Names("/bases/");
         archive.Store.CapacityBytes = 0;
@@ -104,17 +104,6 @@ public sealed class FullStoreTests
 
         store.ReadAll(["a", "bb", "ccc"]).Select(static content => content!.Length).Should().Equal(1, 2, 3);
         Invoking(() => store.DeleteAll(["a", "bb", "ccc"])).Should().Throw<StorageException>();
-    }
-
-    /// <summary>With a kilobyte that does not compress in each key.</summary>
-    private static void Fill(ArchivedCluster archive, int keys)
-    {
-        var chance = new Random(keys);
-        for (var i = 0; i < keys; i++)
-        {
-            archive.Put($"{keys}/{i}", string.Concat(Enumerable.Range(0, 1200).Select(_ => (char)chance.Next(33, 127))));
-            archive.Run(0.25);
-        }
     }
 
     /// <summary>A call returns only when all of its group have begun.</summary>

@@ -30,10 +30,10 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         var sent = content.ToArray();
-        return Change("upload", () => store.TryCreate(name, sent));
+        return Change("upload", name, () => store.TryCreate(name, sent));
     }
 
-    public void Delete(string name) => Change("deletion", () =>
+    public void Delete(string name) => Change("deletion", name, () =>
     {
         store.Delete(name);
         return true;
@@ -62,7 +62,17 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
 
     private T Ask<T>(Func<T> ask) => IsDown || (IsFaulty && world.Chance.Chance(1, 8)) ? throw new StorageException("the store does not answer") : ask();
 
-    private bool Change(string what, Func<bool> change)
+    private bool Change(string what, string name, Func<bool> apply)
+    {
+        var sent = world.Now;
+        return Deliver(what, () =>
+        {
+            world.Note(FormattableString.Invariant($"the archive's store gets the {what} of {name}, sent at {sent.Ticks / 10}"));
+            return apply();
+        });
+    }
+
+    private bool Deliver(string what, Func<bool> change)
     {
         if (IsDown)
             throw new StorageException("the store does not answer");

@@ -14,6 +14,9 @@ public sealed class MemoryArchiveStore : IArchiveStore
 
     public bool RefusesDeletions { get; set; }
 
+    /// <summary>If set, deletions go here, and not to the objects.</summary>
+    public List<string>? HeldDeletions { get; set; }
+
     public long UsedBytes => Objects.Values.Sum(static content => (long)content.Length);
 
     /// <summary>Counts the calls that change something.</summary>
@@ -60,6 +63,9 @@ public sealed class MemoryArchiveStore : IArchiveStore
         Writes++;
         if (RefusesDeletions)
             throw new StorageException(StorageFailure.PermissionDenied, "the object is locked");
-        Objects.Remove(name);
+        if (HeldDeletions is null)
+            Objects.Remove(name);
+        else
+            HeldDeletions.Add(name);
     }
 }

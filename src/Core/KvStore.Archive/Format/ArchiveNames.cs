@@ -14,6 +14,7 @@ public static class ArchiveNames
     internal const string Merged = "merged";
     internal const string Bases = "bases";
     internal const string Parts = "parts";
+    internal const string Withdrawn = "withdrawn";
 
     private const string TimeFormat = "yyyyMMdd'T'HHmmss.ffffff'Z'";
 
@@ -48,6 +49,12 @@ public static class ArchiveNames
 
     internal static string OfPart(ulong history, ulong baseId, long number) => $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
 
+    /// <summary>The empty object that says that a merged object, or an upload up to a part, is being deleted (AR-8).</summary>
+    internal static string OfWithdrawal(ulong history, string name) => Moved(history, Withdrawn, name);
+
+    /// <summary>The name that an object would have in another folder.</summary>
+    internal static string Moved(ulong history, string kind, string name) => Folder(history, kind) + name[name.LastIndexOf('/')..];
+
     internal static ListedChanges? ReadChanges(ulong history, ListedObject listed) => Fields(listed) switch
     {
         [var only] when Number(only) is > 0 and var number && OfSegment(history, number) == listed.Name =>
@@ -66,9 +73,8 @@ public static class ArchiveNames
         return found.Resume > 0 && OfBase(history, found.Resume, found.Span, at, found.Id) == listed.Name ? found : null;
     }
 
-    /// <summary>The ID of the base that a part belongs to.</summary>
-    internal static ulong? ReadPart(ulong history, ListedObject listed) =>
-        Fields(listed) is [var id, var number] && OfPart(history, Hex(id), Number(number)) == listed.Name ? Hex(id) : null;
+    internal static (ulong BaseId, long Number)? ReadPart(ulong history, ListedObject listed) =>
+        Fields(listed) is [var id, var number] && OfPart(history, Hex(id), Number(number)) == listed.Name ? (Hex(id), Number(number)) : null;
 
     private static string[] Fields(ListedObject listed) => listed.Name[(listed.Name.LastIndexOf('/') + 1)..].Split('-');
 

@@ -21,11 +21,14 @@ internal sealed class ArchiveCatalog
     /// <summary>The objects whose segments are all in another one.</summary>
     public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
 
-    /// <summary>
-    /// Bases without any part, which follow another of their span. The last upload of a base can arrive after the parts were deleted as
-    /// unfinished. No moment is lost, because the earlier base has them all.
-    /// </summary>
+    /// <summary>Bases that arrived after their parts were deleted as unfinished. No writer has reported them as written.</summary>
     public List<ListedBase> Abandoned { get; } = [];
+
+    /// <summary>The uploads that were withdrawn (AR-8), by their IDs, with the number of their last part.</summary>
+    public Dictionary<ulong, long> WithdrawnUploads { get; } = [];
+
+    /// <summary>The merged objects that were withdrawn (AR-8), by their names, with the number of their last segment. Most are gone.</summary>
+    public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Objects in the history's folders whose names mean nothing.</summary>
     public List<string> Strangers { get; } = [];
@@ -47,9 +50,11 @@ internal sealed class ArchiveCatalog
                 catalog.Add(listed, changes);
         }
 
-        for (var place = catalog.Bases.Count - 1; place > 0; place--)
+        foreach (var listed in store.List(ArchiveNames.Folder(history, ArchiveNames.Withdrawn), ""))
+            catalog.AddWithdrawal(listed);
+        for (var place = catalog.Bases.Count - 1; place >= 0; place--)
         {
-            if (catalog.Parts.ContainsKey(catalog.Bases[place].Id) || catalog.Bases[place].Span != catalog.Bases[place - 1].Span)
+            if (!catalog.IsAbandoned(place))
                 continue;
             catalog.Abandoned.Add(catalog.Bases[place]);
             catalog.Bases.RemoveAt(place);
@@ -114,6 +119,23 @@ internal sealed class ArchiveCatalog
         Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var place
         && place < Changes.FindLastIndex(static listed => listed.IsMerged);
 
+    /// <summary>Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all its moments.</summary>
+    private bool IsAbandoned(int place)
+    {
+        var (listed, parts) = (Bases[place], Parts.GetValueOrDefault(Bases[place].Id, []).Count);
+        return WithdrawnUploads.TryGetValue(listed.Id, out var last) ? parts <= last : parts == 0 && place > 0 && Bases[place - 1].Span == listed.Span;
+    }
+
+    private void AddWithdrawal(ListedObject listed)
+    {
+        if (ArchiveNames.ReadChanges(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name) }) is { } merged)
+            WithdrawnMerges[merged.Name] = merged.Last;
+        else if (ArchiveNames.ReadPart(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name) }) is var (id, number))
+            WithdrawnUploads[id] = Math.Max(number, WithdrawnUploads.GetValueOrDefault(id));
+        else
+            Strangers.Add(listed.Name);
+    }
+
     private void Add(ListedObject listed, List<ListedChanges> changes)
     {
         Bytes += listed.Bytes;
@@ -121,7 +143,7 @@ internal sealed class ArchiveCatalog
             changes.Add(segments);
         else if (ArchiveNames.ReadBase(History, listed) is { } found)
             Bases.Add(found);
-        else if (ArchiveNames.ReadPart(History, listed) is not { } id)
+        else if (ArchiveNames.ReadPart(History, listed) is not var (id, _))
             Strangers.Add(listed.Name);
         else if (!Parts.TryAdd(id, [listed]))
             Parts[id].Add(listed);

@@ -5,7 +5,7 @@ namespace KvStore.Archive;
 /// <summary>Deletes the objects that no restore within the retention needs. The upkeep's thread only.</summary>
 /// <remarks>
 /// AR-6: an object is deleted only after what replaces it was read back. A segment is replaced by a merged object. Old bases and changes
-/// are replaced by the newest base from before the retention.
+/// are replaced by the newest base from before the retention. AR-8: what was withdrawn replaces nothing, because its deletion may still arrive.
 /// </remarks>
 internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, SegmentMerger merger)
 {
@@ -15,9 +15,13 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     /// <summary>The IDs of the bases that could not be read back. They are not read again at each run.</summary>
     private readonly HashSet<ulong> _unreadable = [];
 
+    /// <summary>The IDs of expired bases whose parts are still there. Those need no withdrawal.</summary>
+    private readonly HashSet<ulong> _expired = [];
+
     /// <summary>Since when each object has been seen to be useless. Each run keeps only those that still are.</summary>
     private Dictionary<string, Instant> _useless = [];
     private Dictionary<string, Instant> _uselessBefore = [];
+    private Instant _listed;
     private string? _verifiedBase;
     private long _dueUpTo;
 
@@ -30,9 +34,11 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     public bool IsUnreadable(ListedBase listed) => _unreadable.Contains(listed.Id);
 
     /// <summary>The jobs of one run. Each may fail without harm to the others.</summary>
-    public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader)
+    /// <param name="reader">Has the listing.</param>
+    /// <param name="listed">When that listing began. It says nothing about later times, for which this member may have been frozen.</param>
+    public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
-        (_uselessBefore, _useless) = (_useless, []);
+        (_uselessBefore, _useless, _listed) = (_useless, [], listed);
         return [DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader)];
     }
 
@@ -49,7 +55,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     }
 
     private bool IsDue(string name) =>
-        platform.Node.Now - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now)) >= _options.DeletionGrace;
+        _listed - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now)) >= _options.DeletionGrace;
 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
@@ -76,7 +82,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         try
         {
             reader.ReadSegments(merged);
-            return true;
+            return !reader.Catalog.WithdrawnMerges.ContainsKey(merged.Name);
         }
         catch (ArchiveException unreadable)
         {
@@ -84,7 +90,11 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             var segments = reader.Catalog.Covered.FindAll(pair => pair.By == merged && !pair.Covered.IsMerged);
             var isReplaceable = unreadable.IsDamage && segments.Count == merged.Last - merged.First + 1;
             if (isReplaceable)
+            {
+                platform.TryWithdraw(reader.History, merged.Name);
                 platform.Store.Delete(merged.Name);
+            }
+
             merger.OnDamage(isReplaceable ? 0 : merged.Last, unreadable.Message);
             return false;
         }
@@ -102,6 +112,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             var changes = catalog.Changes.FindAll(listed => listed.Last < oldest.Resume && listed.Last < catalog.LastNumber);
             if (kept == 0 && changes.Count == 0)
                 yield break;
+            if (catalog.WithdrawnUploads.ContainsKey(oldest.Id))
+                continue;
             using (var parts = reader.ReadBase(oldest).GetEnumerator())
             {
                 while (_verifiedBase != oldest.Name && !IsUnreadable(oldest) && TryReadNext(parts, oldest))
@@ -119,12 +131,20 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
                 platform.Store.Delete(abandoned.Name);
             foreach (var expired in bases)
             {
+                _expired.Add(expired.Id);
                 platform.Store.Delete(expired.Name);
                 platform.OnEvent(ArchiveEvent.Expired, expired.At.ToString());
                 yield return TimeSpan.Zero;
             }
 
-            foreach (var pause in Delete(changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed).ConvertAll(static listed => listed.Name)))
+            var names = changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed).ConvertAll(static listed => listed.Name);
+            foreach (var (merged, last) in catalog.WithdrawnMerges)
+            {
+                if (catalog.Changes is [var first, ..] && last < first.First)
+                    names.Add(ArchiveNames.OfWithdrawal(catalog.History, merged));
+            }
+
+            foreach (var pause in Delete(names))
                 yield return pause;
             yield break;
         }
@@ -155,8 +175,11 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         {
             if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name))
                 continue;
+            if (!_expired.Contains(id) && !catalog.WithdrawnUploads.ContainsKey(id))
+                platform.TryWithdraw(catalog.History, parts[^1].Name);
             foreach (var pause in Delete(parts.ConvertAll(static part => part.Name)))
                 yield return pause;
+            _expired.Remove(id);
         }
     }
 }

@@ -18,6 +18,20 @@ public sealed record ArchivePlatform
 
     /// <summary>Receives what an operator should hear of, with a sentence or the name of an object.</summary>
     public required Action<ArchiveEvent, string> OnEvent { get; init; }
+
+    /// <summary>AR-8: tells all members that an object is about to be deleted. False if the store has no room even for an empty object.</summary>
+    internal bool TryWithdraw(ulong history, string name)
+    {
+        try
+        {
+            Store.TryCreate(ArchiveNames.OfWithdrawal(history, name), ReadOnlyMemory<byte>.Empty);
+            return true;
+        }
+        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
+        {
+            return false;
+        }
+    }
 }
 
 public enum ArchiveEvent

@@ -27,6 +27,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     private IEnumerator<TimeSpan>? _round;
     private Instant _roundDue = new(long.MinValue);
     private Instant _retryDue = new(long.MinValue);
+    private Instant _listed;
     private string? _roundProblem;
     private ulong _keyId;
     private long _spanWithBase;
@@ -130,6 +131,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     private IEnumerable<TimeSpan> Round(SegmentEnd end)
     {
         _roundProblem = null;
+        _listed = _platform.Node.Now;
         using var reader = new ArchiveReader(_platform.Store, _writer.History, _platform.Keys(), _cleaner.KeptUpTo);
         yield return TimeSpan.Zero;
         // This may be a bare mount point. The writer decides how long to wait for the mount.
@@ -163,19 +165,25 @@ internal sealed class ArchiveUpkeep : IDisposable
             yield return (_bases.Run(_writer.State.End ?? end, OnBaseWritten), _basePause);
         yield return (_cleaner.Delete(_bases.Unfinished), null);
         if (writesBase)
-            reader.Refresh();
+            Refresh(reader);
         if (!IsPaused(_mergePause))
         {
             yield return (_merger.Run(reader.Catalog), _mergePause);
             if (IsPaused(_mergePause))
-                _merger.GiveBack();
+                _merger.GiveBack(reader.History);
             else
                 _mergePause.Reset();
-            reader.Refresh();
+            Refresh(reader);
         }
 
-        foreach (var job in _cleaner.Jobs(reader))
+        foreach (var job in _cleaner.Jobs(reader, _listed))
             yield return (job, null);
+    }
+
+    private void Refresh(ArchiveReader reader)
+    {
+        _listed = _platform.Node.Now;
+        reader.Refresh();
     }
 
     private bool IsPaused(FullStorePause job) => job.ProblemAt(_platform.Node.Now) is not null;
@@ -212,7 +220,7 @@ internal sealed class ArchiveUpkeep : IDisposable
     private bool IsBaseDue(ArchiveReader reader, FrameHeader end)
     {
         var catalog = reader.Catalog;
-        if (catalog.Bases.FindLast(listed => listed.Span == end.Span) is not { } newest)
+        if (catalog.Bases.FindLast(listed => listed.Span == end.Span && !catalog.WithdrawnUploads.ContainsKey(listed.Id)) is not { } newest)
         {
             if (SpanWithBase == end.Span)
             {

@@ -10,9 +10,6 @@ namespace KvStore.Archive;
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
     private readonly List<(string Name, Instant Created)> _created = [];
-
-    /// <summary>Another member may have seen these, and would take them for old if they appeared again. So they then stay.</summary>
-    private readonly HashSet<string> _givenBack = [];
     private int _objectsMax = int.MaxValue;
     private long _first;
     private FrameHeader? _last;
@@ -25,7 +22,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         joined.Clear(2 * options.ObjectBytes);
         _created.Clear();
         // In a store that is nearly full, the segments of the last portion must go first.
-        if (_objectsMax != int.MaxValue && catalog.Covered.Count > 0)
+        if (_objectsMax != int.MaxValue && catalog.Covered.Exists(pair => !catalog.WithdrawnMerges.ContainsKey(pair.By.Name)))
             yield break;
         var done = Math.Max(LastDamaged, catalog.Changes.FindLast(static listed => listed.IsMerged)?.Last ?? 0);
         var segments = catalog.Changes.FindAll(listed => listed.First > done);
@@ -37,7 +34,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
             if (held is not null && next is not null && !follows)
                 OnDamage(next.Header.Number - 1, $"{next.Source} does not follow {held.Source}");
             if (!follows || joined.WrittenCount + held!.Bytes.Length > options.ObjectBytes)
-                Flush();
+                Flush(catalog, canGrow: follows);
             if (follows)
                 Add(held!);
             held = next;
@@ -46,7 +43,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
             yield return TimeSpan.Zero;
         }
 
-        Flush();
+        Flush(catalog, canGrow: false);
         _objectsMax = int.MaxValue;
     }
 
@@ -57,19 +54,21 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it (AR-6). Later runs take
+    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it (AR-8). Later runs take
     /// half as much, until they have merged all.
     /// </summary>
-    public void GiveBack()
+    public void GiveBack(ulong history)
     {
         _objectsMax = Math.Max(_created.Count / 2, 1);
         // The newest first: segments before a merged object are taken for merged.
-        while (_created is [.., var (name, created)] && platform.Node.Now - created < options.DeletionGrace / 2 && _givenBack.Add(name))
+        while (_created is [.., var (name, created)] && IsYoung(created) && platform.TryWithdraw(history, name) && IsYoung(created))
         {
             platform.Store.Delete(name);
             _created.RemoveAt(_created.Count - 1);
         }
     }
+
+    private bool IsYoung(Instant created) => platform.Node.Now - created < options.DeletionGrace / 2;
 
     private IEnumerable<(ListedChanges, byte[])> Fetch(List<ListedChanges> segments)
     {
@@ -109,14 +108,18 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         _last = segment.Header;
     }
 
-    private void Flush()
+    /// <summary>A withdrawn name is not used again. The object then takes one more segment, or its segments wait for the next run.</summary>
+    private void Flush(ArchiveCatalog catalog, bool canGrow)
     {
         if (joined.WrittenCount == 0)
             return;
         var name = ArchiveNames.OfMerged(_last!.History, _first, _last.Number, _last.Time);
+        var isWithdrawn = catalog.WithdrawnMerges.ContainsKey(name);
+        if (isWithdrawn && canGrow)
+            return;
         // If it exists, another member has joined the same segments. It is read back before they are deleted.
         var started = platform.Node.Now;
-        if (platform.Store.TryCreate(name, joined.WrittenMemory))
+        if (!isWithdrawn && platform.Store.TryCreate(name, joined.WrittenMemory))
         {
             _created.Add((name, started));
             platform.OnEvent(ArchiveEvent.Merged, name);

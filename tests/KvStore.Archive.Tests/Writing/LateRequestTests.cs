@@ -1,0 +1,110 @@
+namespace KvStore.Archive.Tests;
+
+/// <summary>AR-8: requests that reach the store long after they were sent, as those of a frozen member do.</summary>
+public sealed class LateRequestTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void DeletionOfAMergedObject_ThatArrivesAgain_LosesNothing(bool wasDamaged)
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Fill(40);
+        archive.UntilArchived().Store.CapacityBytes = wasDamaged ? long.MaxValue : archive.Store.UsedBytes + 20_000;
+        archive.Run(310);
+        var deleted = archive.Of(archive.Leader).Events.Where(static happened => happened.Kind == ArchiveEvent.Merged).Select(static happened => happened.Detail).ToList();
+        if (wasDamaged)
+        {
+            deleted = [deleted[^1]];
+            archive.Store.Objects[deleted[0]][150] ^= 1;
+            archive.Run(300);
+        }
+
+        archive.Store.Objects.Should().NotContainKeys(deleted);
+        archive.Store.CapacityBytes = long.MaxValue;
+        // The next writer remembers nothing.
+        archive.RestartIdle(archive.Leader);
+        archive.Run(700);
+        archive.Fill(5);
+        archive.Run(700);
+
+        deleted.ForEach(archive.Store.Delete);
+
+        archive.ShouldBeWholeAndCurrent();
+        archive.Store.Names("/changes/").Should().ContainSingle("the segments are merged under other names");
+    }
+
+    [Fact]
+    public void MergedObject_WhoseDeletionIsOnItsWay_ReplacesNoSegment()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Fill(40);
+        archive.UntilArchived().Store.CapacityBytes = archive.Store.UsedBytes + 20_000;
+        var late = new List<string>();
+        archive.Store.HeldDeletions = late;
+        archive.Run(310);
+        (archive.Store.HeldDeletions, archive.Store.CapacityBytes) = (null, long.MaxValue);
+        archive.Run(1000);
+
+        late.ForEach(archive.Store.Delete);
+
+        late.Should().NotBeEmpty();
+        archive.ShouldBeWholeAndCurrent();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void FirstBase_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver(bool onePartArrivesToo)
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried, ArchivedCluster.KeysOf('1')).UntilArchived();
+        archive.Fill(10);
+        var older = archive.Store.Names("/bases/").Concat(archive.Store.Names("/parts/")).ToList();
+        archive.Keys = ArchivedCluster.KeysOf('2', '1');
+        archive.Cluster.Until(() => archive.Store.Names("/bases/").Count == 2, "a base with several parts");
+        var late = archive.Store.Copy();
+        var (itself, part) = (late.Names("/bases/")[1], late.Names("/parts/").Except(older).First());
+        archive.Leader.Kill();
+        older.Append(itself).ToList().ForEach(archive.Store.Delete);
+        archive.Start(archive.Cluster.Members[0]);
+        archive.Write(15);
+        archive.Store.Objects.Should().NotContainKey(part);
+
+        archive.Store.Objects[itself] = late.Objects[itself];
+        if (onePartArrivesToo)
+            archive.Store.Objects[part] = late.Objects[part];
+
+        archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
+    public void Member_ThatFreezesAfterAListing_DeletesNoUploadThatWentOn()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried).UntilArchived();
+        string Part(ulong upload, int number) => ArchiveNames.OfPart(archive.History, upload, number);
+        archive.Store.Objects[Part(1, 0)] = [1];
+        archive.Run(2);
+        archive.Store.Objects[Part(2, 0)] = [1];
+        while (archive.Store.Objects.ContainsKey(Part(1, 0)))
+            archive.Run(0.001);
+
+        archive.Of(archive.Leader).HangsUntil = archive.Cluster.World.Now + TimeSpan.FromSeconds(10);
+        archive.Run(10);
+        archive.Store.Objects[Part(2, 1)] = [1];
+        archive.Run(1);
+
+        archive.Store.Objects.Should().ContainKey(Part(2, 0));
+    }
+
+    [Fact]
+    public void Withdrawals_OfMergedObjectsExpire_AndExpiredBasesLeaveNone()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(10) }).UntilArchived();
+        archive.Store.Objects[ArchiveNames.OfWithdrawal(archive.History, ArchiveNames.OfMerged(archive.History, 1, 2, archive.Time))] = [];
+
+        archive.Write(60);
+
+        archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.Expired);
+        archive.Store.Names("/withdrawn/").Should().BeEmpty();
+    }
+}
