@@ -45,7 +45,8 @@ public sealed class ArchiveRun
         _options = new ArchiveOptions
         {
             QueueBytes = 1 << (int)chance.Between(14, 18),
-            QueueFileBytesMax = 1L << (int)chance.Between(16, 24),
+            // In a third of the runs, an outage of a few seconds fills the queue and leaves a gap.
+            QueueFileBytesMax = 1L << (int)(chance.Chance(1, 3) ? chance.Between(11, 13) : chance.Between(16, 24)),
             LogSegmentBytes = run.Options.Wal.SegmentBytes,
             FullStorePauseMax = TimeSpan.FromSeconds(10),
             Retention = TimeSpan.FromSeconds(chance.Chance(1, 3) ? 0 : chance.Between(8, 30)),
