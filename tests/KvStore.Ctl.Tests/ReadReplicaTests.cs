@@ -141,9 +141,15 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var recover = new CtlRun();
         await recover.RunAsync("member", "recover", "--dry-run", "--data-dir", _folder.Combine("m2"));
         recover.Errors.Should().Contain("warning: the leader found that this member's data differs");
-        await Start(replica.With()).UntilReadyAsync();
+        var again = Start(replica.With());
+        await again.UntilReadyAsync();
         (await UntilAsync(["MemberSick"], Voter.Endpoint, Usual)).TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
         await RunAsync(Voter, "put", "goes", "on");
+
+        await again.TerminateAsync();
+        var forced = Start(replica.With("--force-new-cluster"));
+        await forced.UntilReadyAsync();
+        forced.Process.Errors.Should().Contain("so it may be wrong; prefer another member or a backup");
     }
 
     private static string PeerUrl(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";

@@ -214,6 +214,16 @@ public sealed class LimitTests : IAsyncLifetime
         (await SetAsync("a/", keys: 2)).Use.Limit.Keys.Should().Be(2);
     }
 
+    [Fact]
+    public async Task FirstLimit_DoesNotWaitForAReadReplica()
+    {
+        var member = _host.Member;
+        var silent = member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true, IsReadReplica = true };
+        member.Status = member.Status with { Members = [.. member.Status.Members, silent] };
+
+        (await SetAsync("a/", keys: 1)).Use.Limit.Keys.Should().Be(1);
+    }
+
     /// <summary>The refused transaction would leave a debt of 100 seconds.</summary>
     [Fact]
     public async Task Caller_WithoutPermission_NeitherUsesNorSeesTheRate()

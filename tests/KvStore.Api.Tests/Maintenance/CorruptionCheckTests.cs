@@ -161,6 +161,30 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task CheckOfCompaction_IsRepeatedUntilALearnerHasHeardThatItDiffers()
+    {
+        var status = _host.Member.Status;
+        _host.Member.Status = status with { Members = [.. status.Members.Select(static member => member with { IsLearner = member.Id == Third })] };
+        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = _own.HashRevision, Physical = true });
+        _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest { Revision = _own.HashRevision });
+        var told = 0;
+        _host.Peers.Features = Platform.PeerFeatures.ReadReplicas;
+        _host.Peers.Answer = (to, method, _) => method switch
+        {
+            "hashkv" => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray(),
+            NonVoterGuard.DiffersMethod when ++told > 1 => [],
+            _ => throw new GrpcException(StatusCode.Unavailable, "away"),
+        };
+
+        await _check.CheckAsync(atCompaction: true, default);
+        _check.HasNewCompaction().Should().BeTrue();
+        await _check.CheckAsync(atCompaction: true, default);
+
+        (_check.HasNewCompaction(), told).Should().Be((false, 2));
+        _host.Member.Applied.Alarms.Should().BeEmpty();
+    }
+
+    [Fact]
     public async Task Start_AnotherDiffers_IsNotSound()
     {
         Answer(other: null, third: _own.Hash + 1);

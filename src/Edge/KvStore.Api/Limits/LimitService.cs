@@ -66,7 +66,9 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     private async Task<EtcdError?> CheckMembersAsync(string method, string feature, CancellationToken cancellationToken)
     {
         var status = node.Status;
-        var asked = status.Members.Where(member => member.Id != status.Self).Select(member => CheckMemberAsync(member, method, feature, cancellationToken));
+        // Every release with read replicas has both kinds of limits, so one that is away holds nothing up.
+        var asked = status.Members.Where(member => member.Id != status.Self && !member.IsReadReplica)
+            .Select(member => CheckMemberAsync(member, method, feature, cancellationToken));
         return Array.Find(await Task.WhenAll(asked).ConfigureAwait(false), static error => error is not null);
     }
 
