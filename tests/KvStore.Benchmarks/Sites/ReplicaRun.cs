@@ -8,7 +8,7 @@ namespace KvStore.Benchmarks;
 
 /// <summary>
 /// What read replicas cost the voters. Each setting gets a new cluster in each round, in turn. Replicas that run take their processor time from the same
-/// machine, so the leader's own time says more than the rate.
+/// machine, so the leader's own time says more than the rate. The last column shows how much of the machine they take.
 /// </summary>
 internal sealed class ReplicaRun(BenchmarkOptions options)
 {
@@ -27,7 +27,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
 
     public async Task<int> RunAsync()
     {
-        var results = Settings.ToDictionary(static setting => setting, static _ => new List<(double Rate, double Micros)>());
+        var results = Settings.ToDictionary(static setting => setting, static _ => new List<Turn>());
         for (var round = 0; round < options.Rounds; round++)
         {
             foreach (var setting in round % 2 == 0 ? Settings : Settings.Reverse())
@@ -35,14 +35,16 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         }
 
         Console.WriteLine(Invariant($"Medians of {options.Rounds} rounds; 200 clients put 256 B at the leader of three voters.\n"));
-        Console.WriteLine("| Beside the voters | puts/s | of the first row | the leader's processor µs a put | of the first row |\n|---|--:|--:|--:|--:|");
-        var medians = results.Values.Select(static turns => (Rate: Median(turns.Select(static turn => turn.Rate)), Micros: Median(turns.Select(static turn => turn.Micros)))).ToList();
-        foreach (var (setting, (rate, micros)) in Settings.Zip(medians))
-            Console.WriteLine(Invariant($"| {setting.Name} | {rate:N0} | {rate / medians[0].Rate:0.00} | {micros:0.0} | {micros / medians[0].Micros:0.00} |"));
+        Console.WriteLine("| Beside the voters | puts/s | of the first row | the leader's processor µs a put | of the first row | the replicas' share of the cores |");
+        Console.WriteLine("|---|--:|--:|--:|--:|--:|");
+        var medians = results.Values.Select(static turns => new Turn(
+            Median(turns.Select(static turn => turn.Rate)), Median(turns.Select(static turn => turn.Micros)), Median(turns.Select(static turn => turn.ReplicaShare)))).ToList();
+        foreach (var (setting, (rate, micros, share)) in Settings.Zip(medians))
+            Console.WriteLine(Invariant($"| {setting.Name} | {rate:N0} | {rate / medians[0].Rate:0.00} | {micros:0.0} | {micros / medians[0].Micros:0.00} | {share:P0} |"));
         return 0;
     }
 
-    private async Task<(double Rate, double Micros)> MeasureAsync(Setting setting)
+    private async Task<Turn> MeasureAsync(Setting setting)
     {
         using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, Voters).ConfigureAwait(false);
         using var channels = new Channels(cluster, connections: 20, members: 1);
@@ -63,20 +65,19 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
             foreach (var number in Enumerable.Range(0, setting.Watchers))
                 _ = DrainAsync(await watching.Watch.StartAsync(KvBytes.FromBytes(Keys.Key(number).ToByteArray())).ConfigureAwait(false));
 
-            using var leader = Process.GetProcessById(cluster.Processes[0]);
-            var spent = TimeSpan.Zero;
+            var (spent, spentByReplicas) = (TimeSpan.Zero, TimeSpan.Zero);
             var plan = new LoadPlan
             {
                 Channels = channels.All, Clients = 200, WarmUp = options.WarmUp / 2, Duration = options.Duration, FinishesCalls = true,
                 OnMeasuring = _ =>
                 {
-                    leader.Refresh();
-                    spent = leader.TotalProcessorTime - spent;
+                    spent = ProcessorTimeOf(cluster.Processes[0]) - spent;
+                    spentByReplicas = replicas.Aggregate(TimeSpan.Zero, static (sum, replica) => sum + ProcessorTimeOf(replica.Process.Id)) - spentByReplicas;
                 },
             };
             var result = await new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
             return result.Failures.Count == 0
-                ? (result.PerSecond, spent.TotalMicroseconds / result.Done)
+                ? new Turn(result.PerSecond, spent.TotalMicroseconds / result.Done, spentByReplicas / (options.Duration * Environment.ProcessorCount))
                 : throw new InvalidOperationException($"calls failed: {string.Join("; ", result.Failures.Keys)}");
         }
         finally
@@ -106,7 +107,15 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
             await watch.ReadAsync().ConfigureAwait(false);
     }
 
+    private static TimeSpan ProcessorTimeOf(int id)
+    {
+        using var process = Process.GetProcessById(id);
+        return process.TotalProcessorTime;
+    }
+
     private static double Median(IEnumerable<double> values) => values.Order().ToList() is var sorted ? (sorted[(sorted.Count - 1) / 2] + sorted[sorted.Count / 2]) / 2 : 0;
+
+    private sealed record Turn(double Rate, double Micros, double ReplicaShare);
 
     private sealed record Setting(string Name, int Replicas, bool IsFrozen = false, bool IsFar = false, int Watchers = 0);
 }
