@@ -1,3 +1,5 @@
+using KvStore.Platform;
+
 namespace KvStore.Archive.Tests;
 
 /// <summary>AR-8: requests that reach the store long after they were sent, as those of a frozen member do.</summary>
@@ -45,11 +47,85 @@ public sealed class LateRequestTests
         archive.Run(310);
         (archive.Store.HeldDeletions, archive.Store.CapacityBytes) = (null, long.MaxValue);
         archive.Run(1000);
+        archive.Fill(5);
+        archive.Run(1000);
 
         late.ForEach(archive.Store.Delete);
+        archive.Run(2 * 3600);
 
         late.Should().NotBeEmpty();
         archive.ShouldBeWholeAndCurrent();
+        archive.Health(archive.Leader).Gaps.Should().Be(0);
+        archive.Store.Names("/changes/").Should().ContainSingle("the segments are merged under other names");
+    }
+
+    /// <summary>Its creator may still take the second object back.</summary>
+    [Fact]
+    public void Segments_InAnotherMergedObject_GetTheWholeGraceAgain()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Write(3);
+        archive.Run(310);
+        var (merged, segments) = (archive.Store.Names("/merged/").Single(), archive.Store.Names("/changes/"));
+        var last = archive.Read(reader => reader.ReadSegments(reader.Catalog.Changes[^2])[^2].Header);
+        archive.Store.Objects[ArchiveNames.OfMerged(archive.History, 1, last.Number, last.Time)] = [.. segments[..(int)last.Number].SelectMany(name => archive.Store.Objects[name])];
+        archive.Store.Delete(merged);
+
+        archive.Run(300);
+
+        archive.Store.Objects.Should().ContainKeys(segments);
+    }
+
+    /// <summary>An earlier release counts the grace of the segments from the first object.</summary>
+    [Fact]
+    public void Segments_AreTakenBackOnlyOnce()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Fill(40);
+        archive.UntilArchived().Store.CapacityBytes = archive.Store.UsedBytes + 20_000;
+        archive.Run(310);
+        var withdrawn = archive.Store.Names("/withdrawn/");
+        archive.RestartIdle(archive.Leader);
+
+        archive.Run(30);
+
+        archive.Health(archive.Leader).Problem.Should().StartWith("the store has no room for merging");
+        archive.Store.Names("/withdrawn/").Should().NotBeEmpty().And.Equal(withdrawn);
+    }
+
+    [Fact]
+    public void Base_ThatArrivesJustBeforeItsWithdrawal_KeepsItsParts()
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried);
+        archive.Put();
+        var late = archive.UntilArchived().Store.Copy();
+        var itself = late.Names("/bases/").Single();
+        archive.Store.Delete(itself);
+        archive.Store.BeforeUpload = name =>
+        {
+            if (name.Contains("/withdrawn/", StringComparison.Ordinal))
+                archive.Store.Objects[itself] = late.Objects[itself];
+        };
+
+        archive.Run(15);
+
+        archive.Store.Objects.Should().ContainKey(itself).And.ContainKeys(late.Names("/parts/"));
+    }
+
+    /// <summary>Not every store says that it is full in a way that is known.</summary>
+    [Theory]
+    [InlineData(StorageFailure.NoSpace)]
+    [InlineData(StorageFailure.Io)]
+    public void UnfinishedUpload_IsDeleted_AlsoIfTheStoreTakesNoWithdrawal(StorageFailure failure)
+    {
+        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried).UntilArchived();
+        var part = ArchiveNames.OfPart(archive.History, 1, 0);
+        archive.Store.Objects[part] = [1];
+        archive.Store.BeforeUpload = _ => throw new StorageException(failure, "no more uploads");
+
+        archive.Run(15);
+
+        archive.Store.Objects.Should().NotContainKey(part);
     }
 
     [Theory]

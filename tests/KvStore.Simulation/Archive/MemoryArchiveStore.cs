@@ -17,6 +17,8 @@ public sealed class MemoryArchiveStore : IArchiveStore
     /// <summary>If set, deletions go here, and not to the objects.</summary>
     public List<string>? HeldDeletions { get; set; }
 
+    public Action<string>? BeforeUpload { get; set; }
+
     public long UsedBytes => Objects.Values.Sum(static content => (long)content.Length);
 
     /// <summary>Counts the calls that change something.</summary>
@@ -33,6 +35,7 @@ public sealed class MemoryArchiveStore : IArchiveStore
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         Writes++;
+        BeforeUpload?.Invoke(name);
         if (CapacityBytes != long.MaxValue && UsedBytes + content.Length > CapacityBytes)
             throw new StorageException(StorageFailure.NoSpace, "the store is full");
         if (IsConditional && Objects.ContainsKey(name))

@@ -30,6 +30,9 @@ internal sealed class ArchiveCatalog
     /// <summary>The merged objects that were withdrawn (AR-8), by their names, with the number of their last segment. Most are gone.</summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
+    /// <summary>The highest number of a segment in those.</summary>
+    public long LastWithdrawn { get; private set; }
+
     /// <summary>Objects in the history's folders whose names mean nothing.</summary>
     public List<string> Strangers { get; } = [];
 
@@ -61,7 +64,9 @@ internal sealed class ArchiveCatalog
         }
 
         changes.Sort(static (left, right) => (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged)));
-        foreach (var listed in changes)
+        var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
+        // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has deleted segments of it.
+        foreach (var listed in changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)))
         {
             if (catalog.Changes is [.., var wider] && listed.Last <= wider.Last)
                 catalog.Covered.Add((listed, wider));
@@ -119,6 +124,14 @@ internal sealed class ArchiveCatalog
         Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var place
         && place < Changes.FindLastIndex(static listed => listed.IsMerged);
 
+    private static bool HasAll(List<ListedChanges> sorted, ListedChanges wanted)
+    {
+        var next = wanted.First;
+        foreach (var listed in sorted)
+            next = listed.First <= next ? Math.Max(next, listed.Last + 1) : next;
+        return next > wanted.Last;
+    }
+
     /// <summary>Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all its moments.</summary>
     private bool IsAbandoned(int place)
     {
@@ -129,7 +142,7 @@ internal sealed class ArchiveCatalog
     private void AddWithdrawal(ListedObject listed)
     {
         if (ArchiveNames.ReadChanges(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name) }) is { } merged)
-            WithdrawnMerges[merged.Name] = merged.Last;
+            (WithdrawnMerges[merged.Name], LastWithdrawn) = (merged.Last, Math.Max(LastWithdrawn, merged.Last));
         else if (ArchiveNames.ReadPart(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name) }) is var (id, number))
             WithdrawnUploads[id] = Math.Max(number, WithdrawnUploads.GetValueOrDefault(id));
         else

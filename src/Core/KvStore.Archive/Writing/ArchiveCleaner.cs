@@ -60,7 +60,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
         var (verified, isSound, names) = (default(ListedChanges), false, new List<string>());
-        var due = reader.Catalog.Covered.FindAll(pair => IsDue(pair.Covered.Name));
+        var due = reader.Catalog.Covered.FindAll(pair => IsDue($"{pair.Covered.Name} in {pair.By.Name}"));
         _dueUpTo = due is [.., var last] ? last.Covered.Last : 0;
         foreach (var (covered, merged) in due)
         {
@@ -88,13 +88,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         {
             // Readers prefer the merged object, so it must go if its segments are all there.
             var segments = reader.Catalog.Covered.FindAll(pair => pair.By == merged && !pair.Covered.IsMerged);
-            var isReplaceable = unreadable.IsDamage && segments.Count == merged.Last - merged.First + 1;
+            var isReplaceable = unreadable.IsDamage && segments.Count == merged.Last - merged.First + 1 && platform.TryWithdraw(reader.History, merged.Name);
             if (isReplaceable)
-            {
-                platform.TryWithdraw(reader.History, merged.Name);
                 platform.Store.Delete(merged.Name);
-            }
-
             merger.OnDamage(isReplaceable ? 0 : merged.Last, unreadable.Message);
             return false;
         }
@@ -141,7 +137,7 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             foreach (var (merged, last) in catalog.WithdrawnMerges)
             {
                 if (catalog.Changes is [var first, ..] && last < first.First)
-                    names.Add(ArchiveNames.OfWithdrawal(catalog.History, merged));
+                    names.AddRange(merged, ArchiveNames.OfWithdrawal(catalog.History, merged));
             }
 
             foreach (var pause in Delete(names))
@@ -173,13 +169,19 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     {
         foreach (var (id, parts) in catalog.Parts)
         {
-            if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name))
+            if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name) || !(_expired.Contains(id) || GiveUp(catalog, id)))
                 continue;
-            if (!_expired.Contains(id) && !catalog.WithdrawnUploads.ContainsKey(id))
-                platform.TryWithdraw(catalog.History, parts[^1].Name);
             foreach (var pause in Delete(parts.ConvertAll(static part => part.Name)))
                 yield return pause;
             _expired.Remove(id);
         }
+    }
+
+    /// <summary>False if the upload's base has arrived meanwhile. Whoever sees it later sees the withdrawal, too. Making room comes before that.</summary>
+    private bool GiveUp(ArchiveCatalog catalog, ulong upload)
+    {
+        if (!catalog.WithdrawnUploads.ContainsKey(upload))
+            platform.TryWithdraw(catalog.History, catalog.Parts[upload][^1].Name);
+        return !ArchiveCatalog.Read(platform.Store, catalog.History, KeptUpTo).Bases.Exists(listed => listed.Id == upload);
     }
 }

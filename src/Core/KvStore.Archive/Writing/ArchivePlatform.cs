@@ -6,6 +6,8 @@ namespace KvStore.Archive;
 /// <summary>What a member's archive needs from its environment. All of its threads use it.</summary>
 public sealed record ArchivePlatform
 {
+    private const int WithdrawalAttempts = 3;
+
     public required IArchiveStore Store { get; init; }
 
     public required IKvNode Node { get; init; }
@@ -19,18 +21,23 @@ public sealed record ArchivePlatform
     /// <summary>Receives what an operator should hear of, with a sentence or the name of an object.</summary>
     public required Action<ArchiveEvent, string> OnEvent { get; init; }
 
-    /// <summary>AR-8: tells all members that an object is about to be deleted. False if the store has no room even for an empty object.</summary>
+    /// <summary>AR-8: tells all members that an object is about to be deleted. False if the store does not take even an empty object.</summary>
     internal bool TryWithdraw(ulong history, string name)
     {
-        try
+        for (var attempt = 0; attempt < WithdrawalAttempts; attempt++)
         {
-            Store.TryCreate(ArchiveNames.OfWithdrawal(history, name), ReadOnlyMemory<byte>.Empty);
-            return true;
+            try
+            {
+                Store.TryCreate(ArchiveNames.OfWithdrawal(history, name), ReadOnlyMemory<byte>.Empty);
+                return true;
+            }
+            catch (StorageException)
+            {
+                // Any error may mean that the store is full: not all stores have a known code for that.
+            }
         }
-        catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
-        {
-            return false;
-        }
+
+        return false;
     }
 }
 

@@ -9,7 +9,7 @@ namespace KvStore.Archive;
 /// </remarks>
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
-    private readonly List<(string Name, Instant Created)> _created = [];
+    private readonly List<(string Name, Instant Created, bool IsFirstAttempt)> _created = [];
     private int _objectsMax = int.MaxValue;
     private long _first;
     private FrameHeader? _last;
@@ -61,7 +61,8 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     {
         _objectsMax = Math.Max(_created.Count / 2, 1);
         // The newest first: segments before a merged object are taken for merged.
-        while (_created is [.., var (name, created)] && IsYoung(created) && platform.TryWithdraw(history, name) && IsYoung(created))
+        // Only once: an earlier release counts the grace of a segment from the first object in which it saw it.
+        while (_created is [.., (var name, var created, IsFirstAttempt: true)] && IsYoung(created) && platform.TryWithdraw(history, name) && IsYoung(created))
         {
             platform.Store.Delete(name);
             _created.RemoveAt(_created.Count - 1);
@@ -121,7 +122,7 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         var started = platform.Node.Now;
         if (!isWithdrawn && platform.Store.TryCreate(name, joined.WrittenMemory))
         {
-            _created.Add((name, started));
+            _created.Add((name, started, _first > catalog.LastWithdrawn));
             platform.OnEvent(ArchiveEvent.Merged, name);
         }
 
