@@ -143,7 +143,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         recover.Errors.Should().Contain("warning: the leader found that this member's data differs");
         var again = Start(replica.With());
         await again.UntilReadyAsync();
-        (await UntilAsync(["MemberSick"], Voter.Endpoint, Usual)).TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
+        var found = await UntilAsync(["MemberSick"], Voter.Endpoint, Usual);
+        found.TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
+        found.Unchecked.Should().Contain("the hash of the keys of m2 (it has stopped serving)");
         await RunAsync(Voter, "put", "goes", "on");
 
         await again.TerminateAsync();

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using KvStore.Grpc;
 using KvStore.Grpc.Client;
+using KvStore.Protocol;
 using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
@@ -103,6 +104,10 @@ internal sealed record MemberReading(EndpointName Name)
     public bool IsRefused => StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
     public double? UptimeSeconds(DateTimeOffset now) => Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
+
+    /// <summary>The error of a member without a vote that has stopped serving.</summary>
+    public static string? WithdrawalIn(StatusResponse? status) =>
+        status?.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal));
 
     public static string Words(Exception? failure)
     {

@@ -40,6 +40,13 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
         if (isStopped)
             await limit.CancelAsync().ConfigureAwait(false);
+        // It would repeat the calls that a withdrawn member refuses, too.
+        var withdrawal = MemberReading.WithdrawalIn((await status.ConfigureAwait(false)).Value);
+        if (withdrawal is not null)
+        {
+            await handshake.ConfigureAwait(false);
+            await limit.CancelAsync().ConfigureAwait(false);
+        }
 
         await Task.WhenAll(status, members, read, auth, handshake).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
@@ -57,7 +64,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             Members = isProxy ? null : list.Value?.Members,
             IsProxy = isProxy,
             Alarms = [.. alarms?.Alarms ?? []],
-            MembersFailure = list.Failure,
+            MembersFailure = withdrawal is null ? list.Failure : new IOException(withdrawal),
             ReadFailure = (await read.ConfigureAwait(false)).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
             // Before 3.7, etcd tells only root whether authentication is on.
             HasUsers = users.Value?.Enabled ?? (IsAboutUsers(users.Failure) ? true : null),

@@ -69,7 +69,7 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
             ["hasLeader"] = status.Leader != 0,
             ["stall"] = status.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
                 ?[KvStoreErrors.StalledPrefix.Length..],
-            ["hasWithdrawn"] = status.Errors.Any(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)),
+            ["hasWithdrawn"] = MemberReading.WithdrawalIn(status) is not null,
             ["placement"] = status.Placement is { } placement ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority } : null,
             ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
             ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),

@@ -79,7 +79,7 @@ internal static partial class HealthChecks
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
     {
         var (name, status) = (cluster.NameOf(reading), reading.Status);
-        if (status?.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)) is { } withdrawn)
+        if (MemberReading.WithdrawalIn(status) is { } withdrawn)
         {
             var parts = withdrawn[KvStoreErrors.WithdrawnPrefix.Length..].Split(": ", 2);
             return new(Ailment.MemberSick, Severity.Critical, name, $"it has stopped serving, because {parts[0]}.", $"The voters are not affected. To bring it back, {parts[^1]}.");
