@@ -64,6 +64,34 @@ public sealed class LateMountTests
     }
 
     [Fact]
+    public void CrashSoonAfterTheFirstStart_StillWaitsForTheMount()
+    {
+        var archive = new ArchivedCluster(1).UntilArchived();
+        archive.Leader.Kill();
+        archive.Store.Objects.Clear();
+        archive.Start(archive.Cluster.Members[0]);
+
+        archive.Write(5);
+
+        archive.Store.Objects.Should().BeEmpty();
+        archive.Health(archive.Leader).Problem.Should().Contain("is it mounted?");
+    }
+
+    /// <summary>With another spelling of its URL, the member cannot know that the place is a bare mount point.</summary>
+    [Fact]
+    public void MountCoversAnArchiveThatWasBegunAtOnce_TheWriterFindsTheRealEnd()
+    {
+        _archive.Options = ArchivedCluster.Usual with { UrlHash = 2 };
+        RestartUnmounted();
+        _archive.UntilArchived().Write(2);
+
+        Mount();
+        _archive.Write(4);
+
+        _archive.UntilArchived().ShouldBeWholeAndCurrent();
+    }
+
+    [Fact]
     public void AnotherUrl_IsWrittenAtOnce()
     {
         _archive.Options = _archive.Options with { UrlHash = 2 };

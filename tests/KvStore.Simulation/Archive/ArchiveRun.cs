@@ -58,6 +58,7 @@ public sealed class ArchiveRun
             RestoreGrace = 3 * ClockErrorMax,
             BaseInterval = TimeSpan.FromSeconds(chance.Between(4, 20)),
             BasePatience = TimeSpan.FromSeconds(5),
+            IsInDirectory = chance.Chance(1, 2),
         };
         Repeat(TimeSpan.FromSeconds(1), Administer);
         Repeat(TimeSpan.FromSeconds(8), Disturb);

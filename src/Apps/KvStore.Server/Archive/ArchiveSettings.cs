@@ -60,6 +60,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         var options = new ArchiveOptions
         {
             QueueBytes = memory.ArchiveQueueBytes(), QueueFileBytesMax = QueueBytes, Retention = Retention, SegmentInterval = Interval, UrlHash = UrlHash,
+            IsInDirectory = Url.LocalPath is not null,
         };
         // A follower stands in if the archive has not advanced between two of its checks.
         return options with { CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval };

@@ -160,10 +160,15 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         history == _branch?.Id ? new ArchiveLineage(history, 0, Revision.Zero) : _opened.As(history);
 
     /// <summary>True if the history has had segments at this URL, in this run or an earlier one. Any thread.</summary>
-    internal bool WasArchivedHere(ulong history) => _place == new HistoryNote(history, options.UrlHash);
+    internal bool WasArchivedHere(ulong history) => new HistoryNote(history, options.UrlHash) is var here && (_place == here || directory.HasPlace(here));
 
-    /// <summary>The next batch stores that. Any thread.</summary>
-    internal void NoteArchivedHere(ulong history) => _place = new HistoryNote(history, options.UrlHash);
+    /// <summary>The next batch stores that, and snapshots pass it on. A file covers the time until the store is flushed. The writer's thread only.</summary>
+    internal void NoteArchivedHere(ulong history)
+    {
+        var here = new HistoryNote(history, options.UrlHash);
+        if (_place != here)
+            directory.TryAddPlace(_place = here);
+    }
 
     /// <summary>True if a member has asked for the cluster's branch since the last call. Any thread.</summary>
     internal bool TakeBranchQuestion() => Interlocked.Exchange(ref _isBranchAsked, false);

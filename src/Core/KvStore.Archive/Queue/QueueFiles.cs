@@ -11,6 +11,22 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
 
     internal string PathOf(LogIndex first) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{first.Value:d20}");
 
+    internal bool HasPlace(HistoryNote place) => Files.Exists(PathOf(place));
+
+    /// <summary>Records in an empty file that a history has segments at a URL.</summary>
+    internal void TryAddPlace(HistoryNote place)
+    {
+        try
+        {
+            Files.Create(PathOf(place)).Dispose();
+            Sync([]);
+        }
+        catch (StorageException)
+        {
+            // The archive must go on when this disk fails. The member's store gets the same record.
+        }
+    }
+
     /// <summary>Any thread. A file may have been removed meanwhile.</summary>
     internal void Sync(List<QueueFile> files)
     {
@@ -23,6 +39,8 @@ public sealed record QueueDirectory(IFileSystem Files, string Path)
         Files.SyncDirectory(Path);
         Files.SyncDirectory(Path[..Path.LastIndexOf('/')]);
     }
+
+    private string PathOf(HistoryNote place) => $"{Path}/place-{place.History:x16}-{place.Id:x16}";
 }
 
 /// <param name="First">The index of its first change.</param>

@@ -18,6 +18,9 @@ public sealed record ArchiveOptions
     /// <summary>Tells an archive that has gone from a new one at another URL.</summary>
     public ulong UrlHash { get; init; }
 
+    /// <summary>A mount can cover a directory at any time, but not a bucket.</summary>
+    public bool IsInDirectory { get; init; } = true;
+
     /// <summary>How long a member waits for an archive that has gone, before it begins a new one. Longer than systemd waits for a mount.</summary>
     public TimeSpan MountPatience { get; init; } = TimeSpan.FromMinutes(2);
 

@@ -25,7 +25,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant _confirmed;
     private Instant? _missingSince;
 
-    /// <summary>The archive was begun anew in a place that a mount may still cover. So each upload first reads the segment that it follows.</summary>
+    /// <summary>The archive was begun in a directory that a mount may still cover. So each upload first reads the segment that it follows.</summary>
     private bool _mayBeCovered;
 
     /// <summary>The same bytes are sent until there is an answer.</summary>
@@ -158,7 +158,7 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     /// <summary>An empty mount point looks like a new archive. Changes written there would be hidden by the mount.</summary>
     private void AwaitMount()
     {
-        _mayBeCovered |= Now - _missingSince >= _options.MountPatience;
+        _mayBeCovered |= LastNumber == 0 && _options.IsInDirectory;
         if (LastNumber > 0)
         {
             _missingSince = null;
