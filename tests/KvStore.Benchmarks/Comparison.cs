@@ -25,8 +25,8 @@ internal sealed class Comparison(BenchmarkOptions options)
                 ClusterLifetime.Run => FreshAsync(group, rows),
                 ClusterLifetime.Row => RowByRowAsync(group, rows),
                 _ => RoundByRoundAsync(group),
-            }).ConfigureAwait(false);
-            await WriteAsync().ConfigureAwait(false);
+            });
+            await WriteAsync();
         }
 
         if (_results.Count + _failed.Count == 0)
@@ -34,9 +34,9 @@ internal sealed class Comparison(BenchmarkOptions options)
         if (options is { Page: Page.Comparison, Only.Length: 0 })
             MarkdownReport.RemoveUnusedCharts(options);
         if (options.Page == Page.Release)
-            Console.Write($"\n{await File.ReadAllTextAsync(options.OutputPath).ConfigureAwait(false)}");
+            Console.Write($"\n{await File.ReadAllTextAsync(options.OutputPath)}");
         foreach (var failure in _failed)
-            await Console.Error.WriteLineAsync(failure).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(failure);
         return _failed.Count == 0 ? 0 : 1;
     }
 
@@ -46,28 +46,28 @@ internal sealed class Comparison(BenchmarkOptions options)
         {
             await CompareAsync(group, row, async side =>
             {
-                using var cluster = await StartAsync(group, side).ConfigureAwait(false);
-                return await row.RunAsync(RunOf(cluster, options.WarmUp)).ConfigureAwait(false);
-            }).ConfigureAwait(false);
+                using var cluster = await StartAsync(group, side);
+                return await row.RunAsync(RunOf(cluster, options.WarmUp));
+            });
         }
     }
 
     private async Task RowByRowAsync(RowGroup group, IEnumerable<Row> rows)
     {
         foreach (var row in rows)
-            await TryAsync($"{group.Title}: {row.Name}", () => KeptAsync(group, row)).ConfigureAwait(false);
+            await TryAsync($"{group.Title}: {row.Name}", () => KeptAsync(group, row));
     }
 
     private async Task KeptAsync(RowGroup group, Row row)
     {
-        using var etcd = await StartAsync(group, Side.Etcd).ConfigureAwait(false);
-        using var ours = await StartAsync(group, Side.Ours).ConfigureAwait(false);
+        using var etcd = await StartAsync(group, Side.Etcd);
+        using var ours = await StartAsync(group, Side.Ours);
         HashSet<MeasuredCluster> warm = [];
         await CompareAsync(group, row, side =>
         {
             var cluster = side == Side.Etcd ? etcd : ours;
             return row.RunAsync(RunOf(cluster, warm.Add(cluster) ? options.FirstWarmUp : options.AgainWarmUp));
-        }).ConfigureAwait(false);
+        });
     }
 
     /// <summary>All rows, since each builds on the one before. A side that fails has no figures from there on in that round.</summary>
@@ -77,29 +77,29 @@ internal sealed class Comparison(BenchmarkOptions options)
         for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
-                await TryAsync(group.Title, () => OnceAsync(group, side, (row, measurement) => (side == Side.Etcd ? measured[row].Etcd : measured[row].Ours).Add(measurement))).ConfigureAwait(false);
+                await TryAsync(group.Title, () => OnceAsync(group, side, (row, measurement) => (side == Side.Etcd ? measured[row].Etcd : measured[row].Ours).Add(measurement)));
         }
 
         foreach (var (row, runs) in measured)
-            await ShowAsync(new ComparedRow(group, row, runs.Etcd, runs.Ours)).ConfigureAwait(false);
+            await ShowAsync(new ComparedRow(group, row, runs.Etcd, runs.Ours));
     }
 
     private async Task OnceAsync(RowGroup group, Side side, Action<Row, Measurement> add)
     {
-        using var cluster = await StartAsync(group, side).ConfigureAwait(false);
+        using var cluster = await StartAsync(group, side);
         foreach (var row in group.Rows)
         {
-            if (!await TryAsync($"{group.Title}: {row.Name}", async () => add(row, await row.RunAsync(RunOf(cluster, options.WarmUp)).ConfigureAwait(false))).ConfigureAwait(false))
+            if (!await TryAsync($"{group.Title}: {row.Name}", async () => add(row, await row.RunAsync(RunOf(cluster, options.WarmUp)))))
                 break;
         }
     }
 
     private async Task<MeasuredCluster> StartAsync(RowGroup group, Side side)
     {
-        var cluster = await MeasuredCluster.StartAsync(side == Side.Etcd ? options.EtcdPath : options.ServerPath, group.Members, group.MemoryBytes, usesTls: group.UsesTls).ConfigureAwait(false);
+        var cluster = await MeasuredCluster.StartAsync(side == Side.Etcd ? options.EtcdPath : options.ServerPath, group.Members, group.MemoryBytes, usesTls: group.UsesTls);
         try
         {
-            await group.PrepareAsync(cluster).ConfigureAwait(false);
+            await group.PrepareAsync(cluster);
             return cluster;
         }
         catch
@@ -110,14 +110,14 @@ internal sealed class Comparison(BenchmarkOptions options)
     }
 
     private Task<bool> CompareAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure) =>
-        TryAsync($"{group.Title}: {row.Name}", async () => await ShowAsync(await RoundsAsync(group, row, measure).ConfigureAwait(false)).ConfigureAwait(false));
+        TryAsync($"{group.Title}: {row.Name}", async () => await ShowAsync(await RoundsAsync(group, row, measure)));
 
     /// <summary>Records a failure to start or measure, and returns false. The run continues, because repeating it takes long.</summary>
     private async Task<bool> TryAsync(string what, Func<Task> measure)
     {
         try
         {
-            await measure().ConfigureAwait(false);
+            await measure();
             return true;
         }
         catch (Exception failed) when (failed is InvalidOperationException or GrpcException or HttpRequestException or TimeoutException or IOException or OperationCanceledException)
@@ -133,7 +133,7 @@ internal sealed class Comparison(BenchmarkOptions options)
         Console.WriteLine($"{Stopwatch.GetElapsedTime(_started):mm\\:ss} {Line(compared)}");
         foreach (var target in compared.Row.Targets)
             Console.WriteLine($"      {Judged(compared, target)}");
-        await WriteAsync().ConfigureAwait(false);
+        await WriteAsync();
     }
 
     // Called after each row, so that an interrupted run keeps its results.
@@ -145,7 +145,7 @@ internal sealed class Comparison(BenchmarkOptions options)
         for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
-                (side == Side.Etcd ? etcd : ours).Add(await measure(side).ConfigureAwait(false));
+                (side == Side.Etcd ? etcd : ours).Add(await measure(side));
         }
 
         return new ComparedRow(group, row, etcd, ours);

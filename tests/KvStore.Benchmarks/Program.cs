@@ -8,21 +8,21 @@ try
     {
         ["inner", .. var rest] => InnerRun.Run(rest),
         ["index"] => new MvccFigures(Console.Out).Run(),
-        [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(endpoint, prefix, int.Parse(count, CultureInfo.InvariantCulture)).ConfigureAwait(false),
-        ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
-        ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
-        ["--server", var server, "top", .. var rest] => await new TopRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync().ConfigureAwait(false),
-        ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts).ConfigureAwait(false),
-        ["--server", var server, "client"] => await ClientRun.RunAsync(server).ConfigureAwait(false),
-        ["--server", var server, "limits", .. var rest] => await LimitsRun.RunAsync(server, rest).ConfigureAwait(false),
-        ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(KubernetesOptions.Parse(server, rest)).RunAsync().ConfigureAwait(false),
-        ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(rest)).RunAsync().ConfigureAwait(false),
-        _ => await CompareAsync(BenchmarkOptions.Parse(args)).ConfigureAwait(false),
+        [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(endpoint, prefix, int.Parse(count, CultureInfo.InvariantCulture)),
+        ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
+        ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
+        ["--server", var server, "top", .. var rest] => await new TopRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
+        ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts),
+        ["--server", var server, "client"] => await ClientRun.RunAsync(server),
+        ["--server", var server, "limits", .. var rest] => await LimitsRun.RunAsync(server, rest),
+        ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(KubernetesOptions.Parse(server, rest)).RunAsync(),
+        ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(rest)).RunAsync(),
+        _ => await CompareAsync(BenchmarkOptions.Parse(args)),
     };
 }
 catch (Exception wrong) when (wrong is ArgumentException or InvalidOperationException or FileNotFoundException)
 {
-    await Console.Error.WriteLineAsync(wrong.Message).ConfigureAwait(false);
+    await Console.Error.WriteLineAsync(wrong.Message);
     return 2;
 }
 

@@ -34,15 +34,15 @@ internal static class Program
             ListenForSignals = command => interruption.Listen(command.HoldsLock),
             Terminating = interruption.Terminating,
         };
-        var code = await RunAsync(GivenBytes.Arguments(arguments), environment, interruption.Stopping).ConfigureAwait(false);
-        if (await CloseAsync(output).ConfigureAwait(false) is { } unwritten)
+        var code = await RunAsync(GivenBytes.Arguments(arguments), environment, interruption.Stopping);
+        if (await CloseAsync(output) is { } unwritten)
         {
             // A script that stores the output must notice that it is incomplete.
             errors.Write($"Error: standard output: {GoText.Of(unwritten)}\n");
             code = code == ExitCode.Success ? ExitCode.Io : code;
         }
 
-        await CloseAsync(errors).ConfigureAwait(false);
+        await CloseAsync(errors);
         return interruption.End(code);
     }
 
@@ -58,7 +58,7 @@ internal static class Program
     {
         try
         {
-            await writer.DisposeAsync().ConfigureAwait(false);
+            await writer.DisposeAsync();
             return null;
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
@@ -91,9 +91,9 @@ internal static class Program
             if (ProgramName.Current != ProgramName.OfflineTool)
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             var needsCluster = command.NeedsCluster && !(command.FileFlag is { } flag && line.IsGiven(flag));
-            var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping).ConfigureAwait(false) : null;
+            var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
             using var call = new Invocation { Line = line, Environment = environment, Stopping = stopping, Discovered = discovered };
-            await command.Run(call).ConfigureAwait(false);
+            await command.Run(call);
             return ExitCode.Success;
         }
         catch (CtlException ended)
@@ -140,7 +140,7 @@ internal static class Program
         Variables.WarnOfUnknown(environment.Variables, environment.Errors);
         if (line.GetValue<bool>("--debug"))
             Variables.Show(line, environment.Errors);
-        return await DiscoveredEndpoints.FindAsync(line, environment.Names, environment.Errors, stopping).ConfigureAwait(false);
+        return await DiscoveredEndpoints.FindAsync(line, environment.Names, environment.Errors, stopping);
     }
 
     /// <summary>As in etcdctl, wrong usage is reported twice: by the parser and by the program.</summary>

@@ -34,7 +34,7 @@ internal sealed class UnaryClient(GrpcChannel channel, CallOptions options, Func
     public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
     {
         var (path, request) = next();
-        return await channel.UnaryAsync(path, request, static answer => answer.Length, options, cancellationToken).ConfigureAwait(false);
+        return await channel.UnaryAsync(path, request, static answer => answer.Length, options, cancellationToken);
     }
 
     public void Dispose()

@@ -27,7 +27,7 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
         var request = new LeaseGrantRequest { TTL = (long)timeToLive.TotalSeconds };
         await Parallel.ForEachAsync(Enumerable.Range(0, leases), new ParallelOptions { MaxDegreeOfParallelism = GrantsAtOnce, CancellationToken = cancellationToken },
             async (number, token) => granted.Add((await plan.Channels[number % plan.Channels.Count]
-                .UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token).ConfigureAwait(false)).ID)).ConfigureAwait(false);
+                .UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token)).ID));
         _granted = [.. granted];
     }
 
@@ -43,8 +43,8 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
             var lease = leases[random.Below(leases.Length)];
             try
             {
-                await _stream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, cancellationToken).ConfigureAwait(false);
-                if (!await _stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
+                await _stream.WriteAsync(new LeaseKeepAliveRequest { ID = lease }, cancellationToken);
+                if (!await _stream.MoveNextAsync(cancellationToken))
                     throw new GrpcException(StatusCode.Unavailable, "the stream has ended");
             }
             catch (GrpcException)

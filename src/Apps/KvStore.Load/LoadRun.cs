@@ -19,7 +19,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     /// <summary>Cancelling ends the run early. The result then covers the time until the cancellation.</summary>
     public async Task<LoadResult> RunAsync(CancellationToken cancellationToken)
     {
-        await workload.PrepareAsync(plan, cancellationToken).ConfigureAwait(false);
+        await workload.PrepareAsync(plan, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         _nextTurn = _started = plan.Time.GetTimestamp();
         // Without a warm-up, the first call counts, too, so the count begins before any client runs.
@@ -35,15 +35,15 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         var all = Task.WhenAll(clients);
         if (warmsUp)
         {
-            await ElapsedAsync(plan.WarmUp, all, cancellationToken).ConfigureAwait(false);
+            await ElapsedAsync(plan.WarmUp, all, cancellationToken);
             Begin();
         }
 
-        await ElapsedAsync(plan.Total is null ? plan.Duration : Timeout.InfiniteTimeSpan, all, cancellationToken).ConfigureAwait(false);
+        await ElapsedAsync(plan.Total is null ? plan.Duration : Timeout.InfiniteTimeSpan, all, cancellationToken);
         if (!plan.FinishesCalls)
             End();
-        await ending.CancelAsync().ConfigureAwait(false);
-        await all.ConfigureAwait(false);
+        await ending.CancelAsync();
+        await all;
         if (plan.FinishesCalls)
             End();
         return Tally.Result(workload.Name);
@@ -65,7 +65,7 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     {
         try
         {
-            await clients.WaitAsync(time, plan.Time, cancellationToken).ConfigureAwait(false);
+            await clients.WaitAsync(time, plan.Time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -91,15 +91,15 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
             long? intended = null;
             try
             {
-                intended = await WhenAsync(number, call, ending).ConfigureAwait(false);
-                var bytes = await caller.CallAsync(calls).ConfigureAwait(false);
+                intended = await WhenAsync(number, call, ending);
+                var bytes = await caller.CallAsync(calls);
                 Tally.Succeeded(intended.Value, bytes);
                 plan.OnAnswered?.Invoke(intended.Value);
             }
             catch (GrpcException failed) when (!calls.IsCancellationRequested)
             {
                 Tally.Failed(workload.ReasonOf(failed));
-                await Task.Delay(PauseAfterFailure, plan.Time, CancellationToken.None).ConfigureAwait(false);
+                await Task.Delay(PauseAfterFailure, plan.Time, CancellationToken.None);
             }
             catch (Exception ended) when (ended is GrpcException or OperationCanceledException && (ending.IsCancellationRequested || calls.IsCancellationRequested))
             {
@@ -121,9 +121,9 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         var turn = plan.Pace == Pace.SharedTurns ? TakeTurn(rate) : OwnTurn(number, call, rate);
         var wait = plan.Time.GetElapsedTime(plan.Time.GetTimestamp(), turn);
         if (plan.Total is null && turn >= _started + Ticks((plan.WarmUp + plan.Duration).TotalSeconds))
-            await Task.Delay(Timeout.InfiniteTimeSpan, plan.Time, cancellationToken).ConfigureAwait(false); // due after the end of the run
+            await Task.Delay(Timeout.InfiniteTimeSpan, plan.Time, cancellationToken); // due after the end of the run
         else if (wait > TimeSpan.Zero)
-            await Task.Delay(wait, plan.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(wait, plan.Time, cancellationToken);
         else if (plan.Pace == Pace.OwnTurns)
             return turn;
         return plan.Time.GetTimestamp();

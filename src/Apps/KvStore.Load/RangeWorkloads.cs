@@ -49,10 +49,10 @@ public sealed class RangeStreamWorkload(RangeRequest request, CallOptions option
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
             using var stream = channel.OpenStream(Path, options, cancellationToken);
-            await stream.WriteAsync(request, cancellationToken).ConfigureAwait(false);
-            await stream.CompleteAsync().ConfigureAwait(false);
+            await stream.WriteAsync(request, cancellationToken);
+            await stream.CompleteAsync();
             long bytes = 0;
-            while (await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            while (await stream.MoveNextAsync(cancellationToken))
                 bytes += stream.Current.Length;
             return bytes;
         }

@@ -28,7 +28,7 @@ public sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions option
             var key = (number * own % load.Keys.Count) + (long)random.Below((ulong)own);
             var request = Request(load.Keys.Key(key), _modRevisions.GetValueOrDefault(key));
             var (answer, length) = await channel.UnaryAsync(
-                Path, request, static bytes => (TxnResponse.Parser.ParseFrom(bytes.Span), bytes.Length), load.Options, cancellationToken).ConfigureAwait(false);
+                Path, request, static bytes => (TxnResponse.Parser.ParseFrom(bytes.Span), bytes.Length), load.Options, cancellationToken);
             _modRevisions[key] = answer.Succeeded
                 ? answer.Header.Revision
                 : answer.Responses[0].ResponseRange.Kvs is [var found, ..] ? found.ModRevision : 0;

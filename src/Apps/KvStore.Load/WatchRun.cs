@@ -48,14 +48,14 @@ public sealed class WatchRun
         try
         {
             var readers = streams.Take(_watch.Streams).Select(stream => Task.Run(() => ReadAsync(stream, ending.Token), CancellationToken.None)).ToArray();
-            await CreateAllAsync(streams, readers, cancellationToken).ConfigureAwait(false);
-            var puts = await _writers.RunAsync(cancellationToken).ConfigureAwait(false);
+            await CreateAllAsync(streams, readers, cancellationToken);
+            var puts = await _writers.RunAsync(cancellationToken);
             var due = _writers.Tally.Total * _watch.Watchers;
-            await DrainAsync(due, readers, cancellationToken).ConfigureAwait(false);
+            await DrainAsync(due, readers, cancellationToken);
             Events.End();
             _onMeasuring?.Invoke(false);
-            await ending.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(readers).ConfigureAwait(false);
+            await ending.CancelAsync();
+            await Task.WhenAll(readers);
             return new WatchResult(Events.Result("watch"), puts, Math.Max(0, due - Events.Total));
         }
         finally
@@ -84,14 +84,14 @@ public sealed class WatchRun
             CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(_watch.Prefix), RangeEnd = KeySpace.EndOf(_watch.Prefix) },
         }.ToByteArray();
         for (var number = 0; number < _watch.Watchers; number++)
-            await streams[number % _watch.Streams].WriteAsync(create, cancellationToken).ConfigureAwait(false);
+            await streams[number % _watch.Streams].WriteAsync(create, cancellationToken);
         foreach (var stuck in streams.Skip(_watch.Streams))
-            await stuck.WriteAsync(create, cancellationToken).ConfigureAwait(false);
+            await stuck.WriteAsync(create, cancellationToken);
         while (!AllAreCreated)
         {
             if (readers.FirstOrDefault(reader => reader.IsFaulted) is { } failed)
-                await failed.ConfigureAwait(false);
-            await Task.Delay(DrainPoll, _time, cancellationToken).ConfigureAwait(false);
+                await failed;
+            await Task.Delay(DrainPoll, _time, cancellationToken);
         }
     }
 
@@ -101,7 +101,7 @@ public sealed class WatchRun
         while (Events.Total < due && !readers.All(reader => reader.IsCompleted) && !cancellationToken.IsCancellationRequested
             && _time.GetElapsedTime(started) < _watch.DrainTime)
         {
-            await Task.Delay(DrainPoll, _time, CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(DrainPoll, _time, CancellationToken.None);
         }
     }
 
@@ -116,7 +116,7 @@ public sealed class WatchRun
                 var next = stream.MoveNextAsync(CancellationToken.None);
                 if (!next.IsCompleted)
                     arrived.Tell();
-                if (!await next.ConfigureAwait(false))
+                if (!await next)
                     return;
                 if (!arrived.TryAdd(stream.Current.Span))
                     OnAnswer(WatchResponse.Parser.ParseFrom(stream.Current.Span));

@@ -19,7 +19,7 @@ internal static class Program
             {
                 return ProxyHelp.IsAskedFor(words)
                     ? Print(output => ProxyHelp.Write(proxy, output))
-                    : stop.Finish(await ProxyProcess.RunAsync(proxy, words, stop).ConfigureAwait(false));
+                    : stop.Finish(await ProxyProcess.RunAsync(proxy, words, stop));
             }
 
             if (arguments is [CheckCommand.Word, .. var flags])
@@ -39,7 +39,7 @@ internal static class Program
             }
 
             var options = ServerOptionsReader.Read(Settings.Join(commandLine, Environment()));
-            var code = stop.Finish(await MemberProcess.RunAsync(options, stop).ConfigureAwait(false));
+            var code = stop.Finish(await MemberProcess.RunAsync(options, stop));
             // After a failed start, a store may still be open. Its threads would keep the process alive.
             if (code != 0)
                 ProcessEnd.Now(code);
@@ -48,7 +48,7 @@ internal static class Program
         catch (ConfigurationException exception)
         {
             stop.Limit();
-            await Console.Error.WriteLineAsync(exception.Message).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(exception.Message);
             return stop.Finish(exception.ExitCode);
         }
     }

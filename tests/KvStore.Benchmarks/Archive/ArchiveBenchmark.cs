@@ -19,7 +19,7 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
     public static async Task<int> RunAsync(string server, string[] parts)
     {
         using var run = new ArchiveBenchmark(server);
-        await File.WriteAllTextAsync(run.KeyFile, new string('1', 64)).ConfigureAwait(false);
+        await File.WriteAllTextAsync(run.KeyFile, new string('1', 64));
         foreach (var part in parts is [] ? ["cost", "space", "restore-1", "restore-10"] : parts)
         {
             await (part switch
@@ -29,7 +29,7 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
                 "restore-1" => run.RestoreAsync(gigabytes: 1),
                 "restore-10" => run.RestoreAsync(gigabytes: 10),
                 _ => throw new ArgumentException("the parts of `bench archive` are cost, space, restore-1 and restore-10"),
-            }).ConfigureAwait(false);
+            });
         }
 
         return 0;
@@ -41,11 +41,11 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
 
     private async Task CostAsync()
     {
-        using var off = await MeasuredCluster.StartAsync(server, members: 3).ConfigureAwait(false);
-        using var on = await MeasuredCluster.StartAsync(server, members: 3, further: Flags("cost")).ConfigureAwait(false);
+        using var off = await MeasuredCluster.StartAsync(server, members: 3);
+        using var on = await MeasuredCluster.StartAsync(server, members: 3, further: Flags("cost"));
         Console.WriteLine("| Load | Figure | without | with | with / without |\n|---|---|--:|--:|--:|");
-        await CompareAsync("2,000 puts a second", [off, on], clients: 100, rate: 2000).ConfigureAwait(false);
-        await CompareAsync("1,000 clients at full speed", [off, on], clients: 1000, rate: null).ConfigureAwait(false);
+        await CompareAsync("2,000 puts a second", [off, on], clients: 100, rate: 2000);
+        await CompareAsync("1,000 clients at full speed", [off, on], clients: 1000, rate: null);
         var peaks = Array.ConvertAll(new[] { off, on }, static side => side.Processes.Max(static process => UseOf(process)!.Value.Megabytes));
         Console.WriteLine(Invariant($"| both | largest memory of a member, MB | {peaks[0]:N0} | {peaks[1]:N0} | {peaks[1] / peaks[0]:0.00} |\n"));
         if (Directory.GetFiles(_folder.Combine("cost"), "*", SearchOption.AllDirectories).Count(static path => path.Contains("/bases/", StringComparison.Ordinal)) != 1)
@@ -66,7 +66,7 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
                 Channels = channels.All, Clients = clients, RatePerSecond = rate, FinishesCalls = true, OnMeasuring = meter.Note,
                 WarmUp = TimeSpan.FromSeconds(0.5), Duration = TimeSpan.FromSeconds(2.5),
             };
-            var result = await new LoadRun(new PutWorkload(new KeySpace(), ClusterLoad.Options), plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
+            var result = await new LoadRun(new PutWorkload(new KeySpace(), ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
             if (result.Failures.Count > 0)
                 throw new InvalidOperationException($"calls failed: {string.Join("; ", result.Failures.Keys)}");
             if (turn >= 0)
@@ -84,9 +84,9 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
     private async Task SpaceAsync()
     {
         var keys = new KeySpace { Count = 1_000_000 };
-        using var cluster = await MeasuredCluster.StartAsync(server, members: 1, further: Flags("space")).ConfigureAwait(false);
-        await cluster.FillAsync(keys).ConfigureAwait(false);
-        await cluster.RestartAsync().ConfigureAwait(false);
+        using var cluster = await MeasuredCluster.StartAsync(server, members: 1, further: Flags("space"));
+        await cluster.FillAsync(keys);
+        await cluster.RestartAsync();
         var segments = new DirectoryInfo(Directory.GetDirectories(_folder.Combine("space")).Single() + "/changes").GetFiles();
         Console.WriteLine(Invariant($"A million puts of {keys.ValueBytes} B: {segments.Sum(static file => file.Length) / 1e6:N0} MB in {segments.Length} segments.\n"));
     }
@@ -95,12 +95,12 @@ internal sealed class ArchiveBenchmark(string server) : IDisposable
     {
         using var work = new TestFolder();
         var url = "file://" + work.Combine("archive");
-        MadeArchive.Write(url, await File.ReadAllTextAsync(KeyFile).ConfigureAwait(false), gigabytes * 1_000_000_000L);
+        MadeArchive.Write(url, await File.ReadAllTextAsync(KeyFile), gigabytes * 1_000_000_000L);
         var started = Stopwatch.GetTimestamp();
         using var restore = ChildProcess.Start(Checkout.Ctl, ["archive", "restore", url, "--archive-key-file", KeyFile, "--data-dir", work.Combine("data")]);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         var (megabytes, seconds) = (0.0, 0.0);
-        while (!restore.HasExited && await poll.WaitForNextTickAsync().ConfigureAwait(false))
+        while (!restore.HasExited && await poll.WaitForNextTickAsync())
             (megabytes, seconds) = UseOf(restore.Id) ?? (megabytes, seconds);
         if (restore.ExitCode != 0)
             throw new InvalidOperationException(restore.Errors);

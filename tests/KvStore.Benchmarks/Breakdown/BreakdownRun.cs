@@ -30,9 +30,9 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
             ("range of one key, linearizable, 1,000 clients on 100 connections", Range(), 1000, 100),
         })
         {
-            using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, members: 1).ConfigureAwait(false);
-            await cluster.FillAsync(Keys).ConfigureAwait(false);
-            await ShowAsync(name, cluster, workload, clients, connections).ConfigureAwait(false);
+            using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, members: 1);
+            await cluster.FillAsync(Keys);
+            await ShowAsync(name, cluster, workload, clients, connections);
         }
 
         return 0;
@@ -60,7 +60,7 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
                     (after, metricsAfter) = (ThreadUse.Of(process), Metrics(cluster));
             },
         };
-        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
+        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
         WriteThreads(name, result, after.ToDictionary(use => use.Key, use => use.Value - before.GetValueOrDefault(use.Key)));
         foreach (var (what, metric) in Stages)
             WriteStage(what, result.Done, Difference(metric + "_sum"), Difference(metric + "_count"));

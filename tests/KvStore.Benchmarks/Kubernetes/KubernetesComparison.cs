@@ -30,7 +30,7 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
         });
         try
         {
-            await CompareAsync(interrupt.Token).ConfigureAwait(false);
+            await CompareAsync(interrupt.Token);
         }
         catch (OperationCanceledException) when (interrupt.IsCancellationRequested)
         {
@@ -43,21 +43,21 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
     private async Task CompareAsync(CancellationToken cancellationToken)
     {
         var most = MostThatFits();
-        await PrintHeadAsync(most).ConfigureAwait(false);
+        await PrintHeadAsync(most);
         var searches = Sides.ToDictionary(static side => side, _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps));
         while (searches.Values.Any(static search => search.Next is not null))
         {
             foreach (var side in Sides)
             {
                 if (searches[side].Next is { } nodes)
-                    searches[side].Note((await TrialAsync(side, nodes, cancellationToken).ConfigureAwait(false)).Passed);
+                    searches[side].Note((await TrialAsync(side, nodes, cancellationToken)).Passed);
             }
         }
 
         // If etcd passes at no size, the costs are compared at the smallest that it tried.
         var size = searches[Side.Etcd].LargestPassed ?? searches[Side.Etcd].SmallestFailed!.Value;
-        var etcd = await TrialAsync(Side.Etcd, size, cancellationToken).ConfigureAwait(false);
-        var ours = await TrialAsync(Side.Ours, size, cancellationToken).ConfigureAwait(false);
+        var etcd = await TrialAsync(Side.Etcd, size, cancellationToken);
+        var ours = await TrialAsync(Side.Ours, size, cancellationToken);
         Console.WriteLine();
         Console.WriteLine(KubernetesReport.Sizes(searches[Side.Ours], searches[Side.Etcd]));
         if (searches.Values.All(static search => search.LargestPassed is null))
@@ -70,7 +70,7 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
     {
         if (_trials.Find(trial => trial.Side == side && trial.Nodes == nodes) is { } done)
             return done;
-        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, cancellationToken).ConfigureAwait(false));
+        _trials.Add(await KubernetesTrial.RunAsync(options, side, nodes, cancellationToken));
         Console.WriteLine(KubernetesReport.Row(_trials[^1]));
         return _trials[^1];
     }
@@ -96,7 +96,7 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
         foreach (var program in Sides.Select(options.ProgramOf))
         {
             // KvStore first names the etcd that it stands in for.
-            var lines = (await ChildProcess.RunAsync(program, ["--version"]).ConfigureAwait(false)).Output.Split('\n');
+            var lines = (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n');
             Console.WriteLine($"{program}: {Array.Find(lines, static line => line.StartsWith("KvStore ", StringComparison.Ordinal)) ?? lines[0]}");
         }
 

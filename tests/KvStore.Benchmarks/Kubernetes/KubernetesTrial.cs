@@ -17,7 +17,7 @@ internal sealed record KubernetesTrial(Side Side, int Nodes, KubernetesResult? R
 
     public static async Task<KubernetesTrial> RunAsync(KubernetesOptions options, Side side, int nodes, CancellationToken cancellationToken)
     {
-        using var cluster = await MeasuredCluster.StartAsync(options.ProgramOf(side), Members, usesTls: true).ConfigureAwait(false);
+        using var cluster = await MeasuredCluster.StartAsync(options.ProgramOf(side), Members, usesTls: true);
         using Channels calls = new(cluster, connections: Members, Members), lists = new(cluster, connections: Members, Members);
         var (members, load) = (TimeSpan.Zero, TimeSpan.Zero);
         TrialCosts? costs = null;
@@ -38,7 +38,7 @@ internal sealed record KubernetesTrial(Side Side, int Nodes, KubernetesResult? R
         });
         try
         {
-            var result = await run.RunAsync(cancellationToken).ConfigureAwait(false);
+            var result = await run.RunAsync(cancellationToken);
             return new(side, nodes, result, costs, [.. result.Reasons, .. result.Faults.Examples]);
         }
         catch (Exception failed) when (failed is GrpcException or IOException)

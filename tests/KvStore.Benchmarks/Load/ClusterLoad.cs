@@ -20,7 +20,7 @@ internal static class ClusterLoad
         using var channels = new Channels(run.Cluster, connections, run.Cluster.Urls.Count);
         var cpu = new CpuMeter(run.Cluster);
         var plan = Plan(run, channels, clients, rate) with { OnMeasuring = cpu.Note };
-        var result = await new LoadRun(workload(plan), plan).RunAsync(ending).ConfigureAwait(false);
+        var result = await new LoadRun(workload(plan), plan).RunAsync(ending);
         return (result, cpu.MicrosFor(result.Done));
     }
 
@@ -28,7 +28,7 @@ internal static class ClusterLoad
     public static async Task<Measurement> RateAsync(
         RowRun run, Func<LoadPlan, IWorkload> workload, int clients, int connections, double? rate = null)
     {
-        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate).ConfigureAwait(false);
+        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate);
         return Of(result, result.PerSecond, cpu, run);
     }
 
@@ -36,7 +36,7 @@ internal static class ClusterLoad
     public static async Task<Measurement> LatencyAsync(
         RowRun run, Func<LoadPlan, IWorkload> workload, double percent, int clients, int connections, double? rate = null)
     {
-        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate).ConfigureAwait(false);
+        var (result, cpu) = await RunAsync(run, workload, clients, connections, rate);
         return Of(result, result.Latency.Micros(percent) / 1000, cpu, run);
     }
 
@@ -47,7 +47,7 @@ internal static class ClusterLoad
         var cpu = new CpuMeter(run.Cluster);
         var growth = new GrowthMeter(run.Cluster);
         var plan = new LoadPlan { Channels = channels.All, Clients = 1, Total = calls, OnMeasuring = cpu.Note };
-        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
+        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
         return Of(result, result.BytesReceived / result.Seconds / 1e6, cpu.MicrosFor(result.Done), run) with { GrowthMegabytes = growth.Megabytes() };
     }
 
@@ -78,7 +78,7 @@ internal static class ClusterLoad
         var cpu = new CpuMeter(run.Cluster);
         var plan = new WatchPlan { Channels = watching.All, Watchers = watchers, Streams = streams, Prefix = keys.Prefix };
         var watch = new WatchRun(plan, Plan(run, writing, writers, rate) with { OnMeasuring = cpu.Note }, keys, Options);
-        var result = await watch.RunAsync(CancellationToken.None).ConfigureAwait(false);
+        var result = await watch.RunAsync(CancellationToken.None);
         return (result, cpu.MicrosFor(result.Events.Done));
     }
 }

@@ -33,9 +33,9 @@ internal static partial class H2Load
     public static async Task<Measurement> LoneAsync(RowRun run, string path, IMessage request)
     {
         var timesFile = Path.Combine(run.Cluster.Folder, "times");
-        var found = await RunAsync(run, path, request, Lone, timesFile).ConfigureAwait(false);
+        var found = await RunAsync(run, path, request, Lone, timesFile);
         // A line for each request: when it began, its status, and the microseconds it took.
-        var times = (await File.ReadAllLinesAsync(timesFile).ConfigureAwait(false)).Select(line => long.Parse(line.Split('\t')[2], CultureInfo.InvariantCulture)).Order().ToList();
+        var times = (await File.ReadAllLinesAsync(timesFile)).Select(line => long.Parse(line.Split('\t')[2], CultureInfo.InvariantCulture)).Order().ToList();
         File.Delete(timesFile);
         double At(double percent) => times[Math.Min(times.Count - 1, (int)(times.Count * percent / 100))];
         return found with { MedianMicros = At(50), P99Micros = At(99), P999Micros = At(99.9) };
@@ -47,18 +47,18 @@ internal static partial class H2Load
         WriteBody(bodyFile, request.ToByteArray());
         var url = $"http://{run.Cluster.Endpoints[0]}{path}";
         // A refused gRPC call is a success of HTTP, all that h2load knows of.
-        var refused = await run.Cluster.RefusalsAsync().ConfigureAwait(false);
-        await OnceAsync(url, bodyFile, run.Options.WarmUp, load, timesFile: null).ConfigureAwait(false);
+        var refused = await run.Cluster.RefusalsAsync();
+        await OnceAsync(url, bodyFile, run.Options.WarmUp, load, timesFile: null);
         var cpu = new CpuMeter(run.Cluster);
         cpu.Note(begins: true);
-        var output = await OnceAsync(url, bodyFile, run.Options.Duration, load, timesFile).ConfigureAwait(false);
+        var output = await OnceAsync(url, bodyFile, run.Options.Duration, load, timesFile);
         cpu.Note(begins: false);
         var done = Number(Succeeded(), output);
         return new Measurement
         {
             Figure = done / (double)Seconds(run.Options.Duration),
             CpuMicros = cpu.MicrosFor(done),
-            Failures = Number(Failed(), output) + await run.Cluster.RefusalsAsync().ConfigureAwait(false) - refused,
+            Failures = Number(Failed(), output) + await run.Cluster.RefusalsAsync() - refused,
         }.WithPeaksOf(run.Cluster);
     }
 
@@ -81,7 +81,7 @@ internal static partial class H2Load
             "-t", "1", "-d", bodyFile, "-H", "content-type: application/grpc", "-H", "te: trailers", "-H", "grpc-timeout: 30S",
             .. timesFile is null ? Array.Empty<string>() : [$"--log-file={timesFile}"],
             url,
-        ], environment: environment).ConfigureAwait(false);
+        ], environment: environment);
         return result.ExitCode == 0 ? result.Output : throw new InvalidOperationException(result.Errors + result.Output);
     }
 

@@ -23,12 +23,12 @@ internal sealed class PagedWorkload(KeySpace keys, long pageKeys, CallOptions op
     {
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
-            var first = await channel.UnaryAsync(RangeWorkload.Path, new RangeRequest { Key = keys.Key(0), KeysOnly = true }, RangeResponse.Parser, options, cancellationToken).ConfigureAwait(false);
+            var first = await channel.UnaryAsync(RangeWorkload.Path, new RangeRequest { Key = keys.Key(0), KeysOnly = true }, RangeResponse.Parser, options, cancellationToken);
             long bytes = 0;
             for (long begin = 0; begin < keys.Count; begin += pageKeys)
             {
                 var page = new RangeRequest { Key = keys.Key(begin), RangeEnd = keys.End, Limit = pageKeys, Revision = first.Header.Revision };
-                bytes += await channel.UnaryAsync(RangeWorkload.Path, page.ToByteArray(), static answer => answer.Length, options, cancellationToken).ConfigureAwait(false);
+                bytes += await channel.UnaryAsync(RangeWorkload.Path, page.ToByteArray(), static answer => answer.Length, options, cancellationToken);
             }
 
             return bytes;

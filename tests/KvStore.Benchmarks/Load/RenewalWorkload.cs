@@ -24,7 +24,7 @@ internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IW
     {
         var grant = new LeaseGrantRequest { TTL = 3600 };
         var granted = await Task.WhenAll(Enumerable.Range(0, plan.Clients * leasesOfClient).Select(number => plan.ChannelOf(number)
-            .UnaryAsync(Service + "LeaseGrant", grant, LeaseGrantResponse.Parser, ClusterLoad.Options, cancellationToken))).ConfigureAwait(false);
+            .UnaryAsync(Service + "LeaseGrant", grant, LeaseGrantResponse.Parser, ClusterLoad.Options, cancellationToken)));
         _renewals = [.. granted.Select(static lease => new LeaseKeepAliveRequest { ID = lease.ID })];
     }
 
@@ -40,10 +40,10 @@ internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IW
             _stream ??= channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
                 Service + "LeaseKeepAlive", LeaseKeepAliveResponse.Parser, ClusterLoad.Options, cancellationToken);
             foreach (var renewal in renewals)
-                await _stream.WriteAsync(renewal, CancellationToken.None).ConfigureAwait(false);
+                await _stream.WriteAsync(renewal, CancellationToken.None);
             foreach (var renewal in renewals)
             {
-                if (!await _stream.MoveNextAsync(CancellationToken.None).ConfigureAwait(false) || _stream.Current is not { TTL: > 0 } answer
+                if (!await _stream.MoveNextAsync(CancellationToken.None) || _stream.Current is not { TTL: > 0 } answer
                     || answer.ID != renewal.ID)
                 {
                     throw new GrpcException(StatusCode.NotFound, "the lease was not renewed");
@@ -52,7 +52,7 @@ internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IW
 
             if (!keepsStream)
             {
-                await _stream.CompleteAsync().ConfigureAwait(false);
+                await _stream.CompleteAsync();
                 Dispose();
             }
 

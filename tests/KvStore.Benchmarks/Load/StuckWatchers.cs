@@ -30,8 +30,8 @@ internal sealed class StuckWatchers : IDisposable
         {
             using var limit = new CancellationTokenSource(StartLimit);
             using var looks = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-            while (await cluster.WatchersAsync().ConfigureAwait(false) < count)
-                await looks.WaitForNextTickAsync(limit.Token).ConfigureAwait(false);
+            while (await cluster.WatchersAsync() < count)
+                await looks.WaitForNextTickAsync(limit.Token);
             return watchers;
         }
         catch
@@ -50,10 +50,10 @@ internal sealed class StuckWatchers : IDisposable
         for (var number = 0; number < count; number++)
         {
             streams.Add(channels[number % Connections].OpenStream("/etcdserverpb.Watch/Watch", ClusterLoad.Options, CancellationToken.None));
-            await streams[^1].WriteAsync(create, CancellationToken.None).ConfigureAwait(false);
+            await streams[^1].WriteAsync(create, CancellationToken.None);
         }
 
-        await Console.In.ReadToEndAsync().ConfigureAwait(false);
+        await Console.In.ReadToEndAsync();
         GC.KeepAlive(streams);
         return 0;
     }

@@ -28,8 +28,8 @@ internal static class MarkdownReport
             _ => "# Benchmarks",
         }).AppendLine();
         Explain(text, options);
-        text.AppendLine(CultureInfo.InvariantCulture, $"- {options.OtherName}: {await VersionAsync(options.EtcdPath).ConfigureAwait(false)}");
-        text.AppendLine(CultureInfo.InvariantCulture, $"- KvStore: {await VersionAsync(options.ServerPath).ConfigureAwait(false)}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- {options.OtherName}: {await VersionAsync(options.EtcdPath)}");
+        text.AppendLine(CultureInfo.InvariantCulture, $"- KvStore: {await VersionAsync(options.ServerPath)}");
         foreach (var line in Machine.Lines())
             text.AppendLine(CultureInfo.InvariantCulture, $"- {line}");
         text.AppendLine(CultureInfo.InvariantCulture, $"- time of the whole run: {took.TotalMinutes:0.#} minutes");
@@ -37,16 +37,16 @@ internal static class MarkdownReport
             text.AppendLine(CultureInfo.InvariantCulture, $"- could not be measured: {failure}");
         text.AppendLine();
         foreach (var group in rows.GroupBy(row => row.Group.Title))
-            await GroupAsync(text, options, group.Key, [.. group]).ConfigureAwait(false);
+            await GroupAsync(text, options, group.Key, [.. group]);
 
-        await SaveAsync(options, text).ConfigureAwait(false);
+        await SaveAsync(options, text);
     }
 
     /// <summary>Writes a page. The part of the committed page that is written by hand stays.</summary>
     public static async Task SaveAsync(BenchmarkOptions options, StringBuilder text)
     {
-        text.Append(await NotesAsync(options.PagePath).ConfigureAwait(false));
-        await File.WriteAllTextAsync(options.OutputPath, text.ToString().TrimEnd() + "\n").ConfigureAwait(false);
+        text.Append(await NotesAsync(options.PagePath));
+        await File.WriteAllTextAsync(options.OutputPath, text.ToString().TrimEnd() + "\n");
     }
 
     /// <summary>Removes the charts that no page beside the written one shows, such as those of groups that were renamed.</summary>
@@ -63,7 +63,7 @@ internal static class MarkdownReport
 
     private static async Task<string> VersionAsync(string program)
     {
-        var lines = (await ChildProcess.RunAsync(program, ["--version"]).ConfigureAwait(false)).Output.Split('\n');
+        var lines = (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n');
         return lines.FirstOrDefault(static line => line.StartsWith("KvStore", StringComparison.Ordinal)) ?? lines[0];
     }
 
@@ -72,7 +72,7 @@ internal static class MarkdownReport
     {
         const string Mark = "<!-- The rest of this page is written by hand.";
         var path = Path.Combine(Checkout.Root, page);
-        var text = File.Exists(path) ? await File.ReadAllTextAsync(path).ConfigureAwait(false) : "";
+        var text = File.Exists(path) ? await File.ReadAllTextAsync(path) : "";
         return text.IndexOf(Mark, StringComparison.Ordinal) is >= 0 and var start ? text[start..] : "";
     }
 
@@ -97,7 +97,7 @@ internal static class MarkdownReport
         text.AppendLine(CultureInfo.InvariantCulture, $"## {title}").AppendLine();
         text.AppendLine(rows[0].Group.Method).AppendLine();
         if (!isRelease && rows.Any(row => row.TimesBetter > 0))
-            text.AppendLine(CultureInfo.InvariantCulture, $"![{title}: times better than etcd]({await ChartAsync(options, title, rows).ConfigureAwait(false)})").AppendLine();
+            text.AppendLine(CultureInfo.InvariantCulture, $"![{title}: times better than etcd]({await ChartAsync(options, title, rows)})").AppendLine();
         Table(text, rows,
         [
             (options.OtherName, static row => WithUnit(row, row.EtcdRuns, row.Etcd)),
@@ -141,7 +141,7 @@ internal static class MarkdownReport
         var name = $"benchmarks/{title.ToLowerInvariant().Replace(",", "", StringComparison.Ordinal).Replace(' ', '-')}.svg";
         var path = Path.Combine(Path.GetDirectoryName(Path.GetFullPath(options.OutputPath))!, name);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        await File.WriteAllTextAsync(path, RatioChart.Of(title, rows)).ConfigureAwait(false);
+        await File.WriteAllTextAsync(path, RatioChart.Of(title, rows));
         return name;
     }
 

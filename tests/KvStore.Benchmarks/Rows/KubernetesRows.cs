@@ -28,7 +28,7 @@ internal static class KubernetesRows
         UsesTls = true,
         Method = "kube-apiserver 1.34 stores its data in three members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
             + "which are the store's alone. The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.",
-        PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster).ConfigureAwait(false),
+        PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster),
     };
 
     private static async Task<Measurement> CreateAsync(RowRun run)
@@ -40,10 +40,10 @@ internal static class KubernetesRows
         {
             var started = Stopwatch.GetTimestamp();
             using var body = new StringContent(ConfigMap(number), Encoding.UTF8, "application/json");
-            using var created = await http.PostAsync(new Uri(ConfigMaps, UriKind.Relative), body, token).ConfigureAwait(false);
+            using var created = await http.PostAsync(new Uri(ConfigMaps, UriKind.Relative), body, token);
             created.EnsureSuccessStatusCode();
             tally.Succeeded(started, bytes: 0);
-        }).ConfigureAwait(false);
+        });
         tally.End();
         cpu.Note(begins: false);
         var result = tally.Result("create");
@@ -60,13 +60,13 @@ internal static class KubernetesRows
 
     private static async Task<Measurement> ListAsync(RowRun run)
     {
-        await run.Cluster.SettleAsync().ConfigureAwait(false);
+        await run.Cluster.SettleAsync();
         var cpu = new CpuMeter(run.Cluster);
         cpu.Note(begins: true);
         var started = Stopwatch.GetTimestamp();
         var missing = 0;
         for (var list = 0; list < Lists; list++)
-            missing += Math.Abs(Objects - await CountAsync(run.Cluster.ApiServer!.Http).ConfigureAwait(false));
+            missing += Math.Abs(Objects - await CountAsync(run.Cluster.ApiServer!.Http));
         var took = Stopwatch.GetElapsedTime(started);
         cpu.Note(begins: false);
         return new Measurement { Figure = took.TotalMilliseconds / Lists, CpuMicros = cpu.MicrosFor(Lists), Failures = missing }.WithPeaksOf(run.Cluster);
@@ -78,7 +78,7 @@ internal static class KubernetesRows
         do
         {
             var address = new Uri($"{ConfigMaps}?limit=500&continue={Uri.EscapeDataString(next)}", UriKind.Relative);
-            using var page = JsonDocument.Parse(await http.GetByteArrayAsync(address).ConfigureAwait(false));
+            using var page = JsonDocument.Parse(await http.GetByteArrayAsync(address));
             count += page.RootElement.GetProperty("items").GetArrayLength();
             next = page.RootElement.GetProperty("metadata").TryGetProperty("continue", out var token) ? token.GetString()! : "";
         }

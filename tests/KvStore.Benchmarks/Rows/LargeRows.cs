@@ -58,7 +58,7 @@ internal static class LargeRows
     };
 
     private static Row Loading => new("loading 1,000,000 keys of 256 B, 100 in a transaction", Unit.Milliseconds, async run =>
-        new Measurement { Figure = (await run.Cluster.FillInBatchesAsync(Keys).ConfigureAwait(false)).TotalMilliseconds }.WithPeaksOf(run.Cluster));
+        new Measurement { Figure = (await run.Cluster.FillInBatchesAsync(Keys)).TotalMilliseconds }.WithPeaksOf(run.Cluster));
 
     private static Row Pages => new("a page of 500 keys, with the count of all", Unit.Milliseconds, run =>
         ClusterLoad.LatencyAsync(run, _ => new ListWorkload("list", List(Keys, limit: 500), ClusterLoad.Options), 50, clients: 1, connections: 1));
@@ -72,23 +72,23 @@ internal static class LargeRows
     /// <summary>Ends the servers in order and starts them on what they hold.</summary>
     internal static Row Start(string name, bool isCold = false) => new(name, Unit.Milliseconds, async run => new Measurement
     {
-        Figure = (await run.Cluster.RestartAsync(isCold).ConfigureAwait(false)).TotalMilliseconds,
+        Figure = (await run.Cluster.RestartAsync(isCold)).TotalMilliseconds,
     }.WithPeaksOf(run.Cluster));
 
     private static async Task<Measurement> CompactAsync(RowRun run)
     {
         const double Rate = 1000;
         // Every key once more: so many revisions are garbage.
-        await run.Cluster.FillInBatchesAsync(Keys).ConfigureAwait(false);
-        await run.Cluster.SettleAsync().ConfigureAwait(false);
-        var (idle, _) = await ClusterLoad.RunAsync(run with { Options = run.Options with { Duration = IdleTime } }, Puts, 20, 4, Rate).ConfigureAwait(false);
+        await run.Cluster.FillInBatchesAsync(Keys);
+        await run.Cluster.SettleAsync();
+        var (idle, _) = await ClusterLoad.RunAsync(run with { Options = run.Options with { Duration = IdleTime } }, Puts, 20, 4, Rate);
         using var channels = new Channels(run.Cluster, connections: 1, members: 1);
         using var over = new CancellationTokenSource();
         var work = CompactAndDefragmentAsync(channels, over);
-        var (busy, cpu) = await ClusterLoad.RunAsync(run with { Options = run.Options with { WarmUp = TimeSpan.Zero, Duration = BurdenedTimeMax } }, Puts, 20, 4, Rate, ending: over.Token).ConfigureAwait(false);
+        var (busy, cpu) = await ClusterLoad.RunAsync(run with { Options = run.Options with { WarmUp = TimeSpan.Zero, Duration = BurdenedTimeMax } }, Puts, 20, 4, Rate, ending: over.Token);
         if (!over.IsCancellationRequested)
             throw new TimeoutException("the compaction was not over when the load beside it was");
-        await work.ConfigureAwait(false);
+        await work;
         return ClusterLoad.Of(busy, busy.Latency.Micros(99) / Math.Max(1, idle.Latency.Micros(99)), cpu, run);
     }
 
@@ -97,15 +97,15 @@ internal static class LargeRows
         var channel = channels.All[0];
         try
         {
-            var head = await channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
-            await channel.UnaryAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = head.Header.Revision, Physical = true }, CompactionResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
-            await channel.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
+            var head = await channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options);
+            await channel.UnaryAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = head.Header.Revision, Physical = true }, CompactionResponse.Parser, ClusterLoad.Options);
+            await channel.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser, ClusterLoad.Options);
             // Let the calls that compaction and defragmentation delayed finish, so that they are counted.
-            await Task.Delay(TimeSpan.FromSeconds(1)).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromSeconds(1));
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
+            await over.CancelAsync();
         }
     }
 

@@ -55,7 +55,7 @@ internal static class LargeStoreRows
         [
             new Row("loading values of 10 KB", Unit.MegabytesPerSecond, async run =>
             {
-                var took = await run.Cluster.FillInBatchesAsync(KeysOf(run)).ConfigureAwait(false);
+                var took = await run.Cluster.FillInBatchesAsync(KeysOf(run));
                 return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(run.Cluster);
             })
             {
@@ -66,8 +66,8 @@ internal static class LargeStoreRows
             LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize },
             new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
             {
-                await Task.Delay(size.Rest).ConfigureAwait(false);
-                return await ClusterLoad.LatencyAsync(run, _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false), 99, Readers, connections: 10, Reads).ConfigureAwait(false);
+                await Task.Delay(size.Rest);
+                return await ClusterLoad.LatencyAsync(run, _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false), 99, Readers, connections: 10, Reads);
             })
             {
                 Targets = [Target.AtMost(Aspect.Figure, 10), allowed],

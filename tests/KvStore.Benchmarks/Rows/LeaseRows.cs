@@ -39,19 +39,19 @@ internal static class LeaseRows
         {
             var left = Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), expiry).TotalSeconds;
             var request = new LeaseGrantRequest { TTL = Math.Max(1, (long)Math.Floor(left)) };
-            await channels.All[number % channels.All.Count].UnaryAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, ClusterLoad.Options, token).ConfigureAwait(false);
-        }).ConfigureAwait(false);
-        var before = await run.Cluster.TroublesAsync().ConfigureAwait(false);
+            await channels.All[number % channels.All.Count].UnaryAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, ClusterLoad.Options, token);
+        });
+        var before = await run.Cluster.TroublesAsync();
         using var timer = new PeriodicTimer(ExpiryPoll);
         do
         {
-            await timer.WaitForNextTickAsync().ConfigureAwait(false);
+            await timer.WaitForNextTickAsync();
         }
-        while (Stopwatch.GetTimestamp() < expiry || await AreLeasesLeftAsync(channels, patience.Token).ConfigureAwait(false));
+        while (Stopwatch.GetTimestamp() < expiry || await AreLeasesLeftAsync(channels, patience.Token));
         return new Measurement
         {
             Figure = Stopwatch.GetElapsedTime(expiry).TotalMilliseconds,
-            Failures = await run.Cluster.TroublesAsync().ConfigureAwait(false) - before,
+            Failures = await run.Cluster.TroublesAsync() - before,
         }.WithPeaksOf(run.Cluster);
     }
 
@@ -60,7 +60,7 @@ internal static class LeaseRows
     {
         try
         {
-            var answer = await channels.All[0].UnaryAsync("/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser, ClusterLoad.Options, patience).ConfigureAwait(false);
+            var answer = await channels.All[0].UnaryAsync("/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser, ClusterLoad.Options, patience);
             return answer.Leases.Count > 0;
         }
         catch (Exception failed) when (failed is OperationCanceledException or GrpcException)

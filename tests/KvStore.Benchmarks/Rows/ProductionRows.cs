@@ -54,8 +54,8 @@ internal static class ProductionRows
         Method = "Each row has new clusters, which hold 1,000 keys of 4 KiB. The clients connect to all three members; a single client connects to the leader.",
         PrepareAsync = async cluster =>
         {
-            await cluster.FillAsync(Objects).ConfigureAwait(false);
-            await cluster.OverwriteAsync(Objects, 2 * Objects.Count).ConfigureAwait(false);
+            await cluster.FillAsync(Objects);
+            await cluster.OverwriteAsync(Objects, 2 * Objects.Count);
         },
     };
 
@@ -68,14 +68,13 @@ internal static class ProductionRows
 
     private static async Task<Measurement> WatchAsync(RowRun run)
     {
-        var (result, cpu) = await ClusterLoad.WatchAsync(run, Objects, watchers: 20, streams: 20, writers: 20, rate: null).ConfigureAwait(false);
+        var (result, cpu) = await ClusterLoad.WatchAsync(run, Objects, watchers: 20, streams: 20, writers: 20, rate: null);
         return ClusterLoad.Of(result.Events, result.Events.PerSecond, cpu, run) with { Failures = result.Missing };
     }
 
     private static async Task<Measurement> RenewInBurstsAsync(RowRun run)
     {
-        var bursts = await ClusterLoad.RateAsync(run, _ => new RenewalWorkload(RenewalsAtOnce, keepsStream: true), Connections, Connections)
-            .ConfigureAwait(false);
+        var bursts = await ClusterLoad.RateAsync(run, _ => new RenewalWorkload(RenewalsAtOnce, keepsStream: true), Connections, Connections);
         return bursts with { Figure = bursts.Figure * RenewalsAtOnce, CpuMicros = bursts.CpuMicros / RenewalsAtOnce };
     }
 }

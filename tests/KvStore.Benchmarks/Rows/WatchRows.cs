@@ -35,7 +35,7 @@ internal static class WatchRows
 
     private static async Task<Measurement> FanOutAsync(RowRun run)
     {
-        var (result, cpu) = await ClusterLoad.WatchAsync(run, Hot, watchers: 1000, streams: 100, writers: 1, rate: null).ConfigureAwait(false);
+        var (result, cpu) = await ClusterLoad.WatchAsync(run, Hot, watchers: 1000, streams: 100, writers: 1, rate: null);
         return ClusterLoad.Of(result.Events, result.Events.PerSecond, cpu, run) with { Failures = result.Missing };
     }
 
@@ -45,16 +45,16 @@ internal static class WatchRows
         // The watchers' buffers are full by then, so what their coming costs is over.
         run = run with { Options = run.Options with { WarmUp = run.Options.FirstWarmUp } };
         Task<(LoadResult Result, double CpuMicros)> PutAsync() => ClusterLoad.RunAsync(run, _ => new PutWorkload(Hot, ClusterLoad.Options), clients: 20, connections: 1, Rate);
-        var (alone, _) = await PutAsync().ConfigureAwait(false);
+        var (alone, _) = await PutAsync();
         var growth = new GrowthMeter(run.Cluster);
-        using var stuck = await StuckWatchers.StartAsync(run.Cluster, Hot.Prefix, 1000).ConfigureAwait(false);
-        var (burdened, cpu) = await PutAsync().ConfigureAwait(false);
+        using var stuck = await StuckWatchers.StartAsync(run.Cluster, Hot.Prefix, 1000);
+        var (burdened, cpu) = await PutAsync();
         return ClusterLoad.Of(burdened, burdened.Latency.Micros(99) / Math.Max(1, alone.Latency.Micros(99)), cpu, run) with { GrowthMegabytes = growth.Megabytes() };
     }
 
     private static async Task<Measurement> BesideLargeRangeAsync(RowRun run)
     {
-        await run.Cluster.FillAsync(new KeySpace { Prefix = "large/", Count = 100, ValueBytes = 1024 * 1024 }).ConfigureAwait(false);
+        await run.Cluster.FillAsync(new KeySpace { Prefix = "large/", Count = 100, ValueBytes = 1024 * 1024 });
         using var shared = new Channels(run.Cluster, connections: 1, members: 1);
         using var writing = new Channels(run.Cluster, connections: 1, members: 1);
         using var ending = new CancellationTokenSource();
@@ -62,9 +62,9 @@ internal static class WatchRows
         var reading = new LoadRun(new ListWorkload("list", range, ClusterLoad.Options), new LoadPlan { Channels = shared.All, Clients = 1, Duration = TimeSpan.FromHours(1) })
             .RunAsync(ending.Token);
         var plan = new WatchPlan { Channels = shared.All, Watchers = 1, Streams = 1, Prefix = Hot.Prefix };
-        var result = await new WatchRun(plan, ClusterLoad.Plan(run, writing, 1, rate: 100), Hot, ClusterLoad.Options).RunAsync(CancellationToken.None).ConfigureAwait(false);
-        await ending.CancelAsync().ConfigureAwait(false);
-        var ranges = await reading.ConfigureAwait(false);
+        var result = await new WatchRun(plan, ClusterLoad.Plan(run, writing, 1, rate: 100), Hot, ClusterLoad.Options).RunAsync(CancellationToken.None);
+        await ending.CancelAsync();
+        var ranges = await reading;
         return ClusterLoad.Of(result.Events, result.Events.Latency.Micros(99) / 1000, cpuMicros: null, run) with { Failures = result.Missing + ranges.Failures.Values.Sum() };
     }
 }

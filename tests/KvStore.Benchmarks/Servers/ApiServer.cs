@@ -42,8 +42,8 @@ internal sealed class ApiServer : IDisposable
         {
             using var limit = new CancellationTokenSource(StartLimit);
             using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-            while (!await server.IsReadyAsync().ConfigureAwait(false))
-                await poll.WaitForNextTickAsync(limit.Token).ConfigureAwait(false);
+            while (!await server.IsReadyAsync())
+                await poll.WaitForNextTickAsync(limit.Token);
             return server;
         }
         catch
@@ -65,8 +65,8 @@ internal sealed class ApiServer : IDisposable
             throw new InvalidOperationException($"kube-apiserver ended: {_process.Errors}");
         try
         {
-            using var ready = await Http.GetAsync(new Uri("/readyz", UriKind.Relative)).ConfigureAwait(false);
-            using var space = await Http.GetAsync(new Uri("/api/v1/namespaces/default", UriKind.Relative)).ConfigureAwait(false);
+            using var ready = await Http.GetAsync(new Uri("/readyz", UriKind.Relative));
+            using var space = await Http.GetAsync(new Uri("/api/v1/namespaces/default", UriKind.Relative));
             return ready.IsSuccessStatusCode && space.IsSuccessStatusCode;
         }
         catch (HttpRequestException)

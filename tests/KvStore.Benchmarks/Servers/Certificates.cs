@@ -29,8 +29,8 @@ internal sealed class Certificates
 
     public static async Task<Certificates> MakeAsync(string folder)
     {
-        await TestCertificates.MakeAsync(folder, "ca").ConfigureAwait(false);
-        await TestCertificates.MakeAsync(folder, "member", "all", "localhost,127.0.0.1").ConfigureAwait(false);
+        await TestCertificates.MakeAsync(folder, "ca");
+        await TestCertificates.MakeAsync(folder, "member", "all", "localhost,127.0.0.1");
         return new Certificates(folder);
     }
 

@@ -74,16 +74,16 @@ internal sealed class MeasuredCluster : IDisposable
         string program, int members, long? memoryBytes = null, string[]? further = null, bool usesTls = false)
     {
         var folder = new TestFolder();
-        var certificates = usesTls ? await Certificates.MakeAsync(folder.Combine("certificates")).ConfigureAwait(false) : null;
+        var certificates = usesTls ? await Certificates.MakeAsync(folder.Combine("certificates")) : null;
         var cluster = new MeasuredCluster(folder, certificates, program, members, memoryBytes, [.. Flags, .. further ?? []]);
         try
         {
             foreach (var member in cluster._members)
                 member.Start();
             foreach (var member in cluster._members)
-                await cluster.UntilHealthyAsync(member).ConfigureAwait(false);
+                await cluster.UntilHealthyAsync(member);
             if (members > 1)
-                await cluster.PutLeaderFirstAsync().ConfigureAwait(false);
+                await cluster.PutLeaderFirstAsync();
             return cluster;
         }
         catch
@@ -117,7 +117,7 @@ internal sealed class MeasuredCluster : IDisposable
         do
         {
             before = CpuTime();
-            await looks.WaitForNextTickAsync(limit.Token).ConfigureAwait(false);
+            await looks.WaitForNextTickAsync(limit.Token);
         }
         while (CpuTime() - before > looks.Period / 10);
     }
@@ -128,13 +128,13 @@ internal sealed class MeasuredCluster : IDisposable
     {
         var member = _members[0];
         member.Process.Signal(ChildProcess.SignalTerminate);
-        await member.Process.WaitForExitAsync(RestartLimit).ConfigureAwait(false);
+        await member.Process.WaitForExitAsync(RestartLimit);
         if (isCold)
-            await ForgetCachedFilesAsync().ConfigureAwait(false);
+            await ForgetCachedFilesAsync();
         var started = Stopwatch.GetTimestamp();
         member.Start();
         Memory.Forget();
-        await UntilHealthyAsync(member).ConfigureAwait(false);
+        await UntilHealthyAsync(member);
         return Stopwatch.GetElapsedTime(started);
     }
 
@@ -167,7 +167,7 @@ internal sealed class MeasuredCluster : IDisposable
 
     /// <summary>The sum of some lines of the members' metrics.</summary>
     public async Task<double> SumAsync(Func<string, bool> isCounted) =>
-        (await Task.WhenAll(_members.Select(member => SumAsync(member, isCounted))).ConfigureAwait(false)).Sum();
+        (await Task.WhenAll(_members.Select(member => SumAsync(member, isCounted)))).Sum();
 
     public void Dispose()
     {
@@ -184,7 +184,7 @@ internal sealed class MeasuredCluster : IDisposable
     {
         foreach (var file in Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories))
         {
-            var done = await ChildProcess.RunAsync("dd", [$"of={file}", "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"]).ConfigureAwait(false);
+            var done = await ChildProcess.RunAsync("dd", [$"of={file}", "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"]);
             if (done.ExitCode != 0)
                 throw new InvalidOperationException($"the system still caches the files: {done.Errors}");
         }
@@ -194,7 +194,7 @@ internal sealed class MeasuredCluster : IDisposable
     {
         using var channels = new Channels(this, connections: 20, members: 1);
         var plan = new LoadPlan { Channels = channels.All, Clients = clients, Total = calls };
-        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
+        var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
         return result.Done == calls
             ? TimeSpan.FromSeconds(result.Seconds)
             : throw new InvalidOperationException($"only {result.Done} of {calls} writes were done: {string.Join("; ", result.Failures.Keys)}");
@@ -202,18 +202,18 @@ internal sealed class MeasuredCluster : IDisposable
 
     private string UrlOf(ServerProcess member) => $"{Scheme}://{member.Endpoint}";
 
-    private async Task<long> CountAsync(Func<string, bool> isCounted) => (long)await SumAsync(isCounted).ConfigureAwait(false);
+    private async Task<long> CountAsync(Func<string, bool> isCounted) => (long)await SumAsync(isCounted);
 
     private async Task<double> SumAsync(ServerProcess member, Func<string, bool> isCounted)
     {
-        var page = await _http.GetStringAsync(new Uri($"{UrlOf(member)}/metrics")).ConfigureAwait(false);
+        var page = await _http.GetStringAsync(new Uri($"{UrlOf(member)}/metrics"));
         return page.Split('\n').Where(isCounted).Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
     }
 
     private async Task PutLeaderFirstAsync()
     {
         static bool IsLeaderLine(string line) => line.StartsWith("etcd_server_is_leader ", StringComparison.Ordinal);
-        var leads = await Task.WhenAll(_members.Select(member => SumAsync(member, IsLeaderLine))).ConfigureAwait(false);
+        var leads = await Task.WhenAll(_members.Select(member => SumAsync(member, IsLeaderLine)));
         _members = [.. _members.Zip(leads).OrderByDescending(static pair => pair.Second).Select(static pair => pair.First)];
     }
 
@@ -221,7 +221,7 @@ internal sealed class MeasuredCluster : IDisposable
     {
         try
         {
-            using var response = await _http.GetAsync(new Uri($"{UrlOf(member)}/health")).ConfigureAwait(false);
+            using var response = await _http.GetAsync(new Uri($"{UrlOf(member)}/health"));
             return response.IsSuccessStatusCode;
         }
         catch (Exception failed) when (failed is HttpRequestException or TaskCanceledException)
@@ -234,13 +234,13 @@ internal sealed class MeasuredCluster : IDisposable
     {
         using var limit = new CancellationTokenSource(RestartLimit);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!await IsHealthyAsync(member).ConfigureAwait(false))
+        while (!await IsHealthyAsync(member))
         {
             if (member.Process.HasExited)
                 throw new InvalidOperationException($"{member.Name} ended:\n{member.Process.Errors}");
             if (limit.IsCancellationRequested)
                 throw new TimeoutException(string.Create(CultureInfo.InvariantCulture, $"{member.Name} did not answer within {RestartLimit.TotalMinutes} minutes"));
-            await poll.WaitForNextTickAsync(CancellationToken.None).ConfigureAwait(false);
+            await poll.WaitForNextTickAsync(CancellationToken.None);
         }
     }
 }

@@ -31,7 +31,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         for (var round = 0; round < options.Rounds; round++)
         {
             foreach (var setting in round % 2 == 0 ? Settings : Settings.Reverse())
-                results[setting].Add(await MeasureAsync(setting).ConfigureAwait(false));
+                results[setting].Add(await MeasureAsync(setting));
         }
 
         Console.WriteLine(Invariant($"Medians of {options.Rounds} rounds; 200 clients put 256 B at the leader of three voters.\n"));
@@ -46,7 +46,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
 
     private async Task<Turn> MeasureAsync(Setting setting)
     {
-        using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, Voters).ConfigureAwait(false);
+        using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, Voters);
         using var channels = new Channels(cluster, connections: 20, members: 1);
         var (replicas, links) = (new List<ServerProcess>(), new List<FaultyLink>());
         try
@@ -54,7 +54,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
             foreach (var plain in ServerProcess.Cluster(options.ServerPath, Path.Combine(cluster.Folder, "replicas"), Voters, "http", static _ => [])[..setting.Replicas])
             {
                 links.Add(new FaultyLink(plain.PeerPort));
-                replicas.Add(await JoinAsync(cluster, plain, setting.IsFar ? links[^1].Endpoint : Invariant($"127.0.0.1:{plain.PeerPort}")).ConfigureAwait(false));
+                replicas.Add(await JoinAsync(cluster, plain, setting.IsFar ? links[^1].Endpoint : Invariant($"127.0.0.1:{plain.PeerPort}")));
             }
 
             links.ForEach(static link => link.Set(LinkFault.Delays));
@@ -63,7 +63,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
             using var watching = new KvClient(replicas.FirstOrDefault()?.Endpoint ?? cluster.Endpoints[0]);
             // Each watches one of the keys that are written.
             foreach (var number in Enumerable.Range(0, setting.Watchers))
-                _ = DrainAsync(await watching.Watch.StartAsync(KvBytes.FromBytes(Keys.Key(number).ToByteArray())).ConfigureAwait(false));
+                _ = DrainAsync(await watching.Watch.StartAsync(KvBytes.FromBytes(Keys.Key(number).ToByteArray())));
 
             var (spent, spentByReplicas) = (TimeSpan.Zero, TimeSpan.Zero);
             var plan = new LoadPlan
@@ -75,7 +75,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
                     spentByReplicas = replicas.Aggregate(TimeSpan.Zero, static (sum, replica) => sum + ProcessorTimeOf(replica.Process.Id)) - spentByReplicas;
                 },
             };
-            var result = await new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None).ConfigureAwait(false);
+            var result = await new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
             return result.Failures.Count == 0
                 ? new Turn(result.PerSecond, spent.TotalMicroseconds / result.Done, spentByReplicas / (options.Duration * Environment.ProcessorCount))
                 : throw new InvalidOperationException($"calls failed: {string.Join("; ", result.Failures.Keys)}");
@@ -84,7 +84,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         {
             replicas.ForEach(static replica => replica.Dispose());
             foreach (var link in links)
-                await link.DisposeAsync().ConfigureAwait(false);
+                await link.DisposeAsync();
         }
     }
 
@@ -92,11 +92,11 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
     {
         using var client = new KvClient(cluster.Endpoints[0]);
         var (name, url) = ("replica-" + plain.Name, "http://" + peerAddress);
-        var added = await client.Cluster.SetReplicaAsync(new() { PeerUrls = { url }, IsReadReplica = true }).ConfigureAwait(false);
+        var added = await client.Cluster.SetReplicaAsync(new() { PeerUrls = { url }, IsReadReplica = true });
         var members = added.Members.Select(member => $"{(member.ID == added.Member.ID ? name : member.Name)}={member.PeerURLs[0]}");
         var replica = plain.With($"--name={name}", $"--initial-advertise-peer-urls={url}", $"--initial-cluster={string.Join(',', members)}", "--initial-cluster-state=existing");
         replica.Start();
-        await replica.UntilReadyAsync().ConfigureAwait(false);
+        await replica.UntilReadyAsync();
         return replica;
     }
 
@@ -104,7 +104,7 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
     private static async Task DrainAsync(KeyWatch watch)
     {
         while (true)
-            await watch.ReadAsync().ConfigureAwait(false);
+            await watch.ReadAsync();
     }
 
     private static TimeSpan ProcessorTimeOf(int id)

@@ -19,16 +19,16 @@ internal sealed class TailsRun(BenchmarkOptions options)
     /// <summary>The exit code: 0 if no call failed.</summary>
     public async Task<int> RunAsync()
     {
-        using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, members: 3, usesTls: true).ConfigureAwait(false);
-        await cluster.FillInBatchesAsync(Keys).ConfigureAwait(false);
+        using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, members: 3, usesTls: true);
+        await cluster.FillInBatchesAsync(Keys);
         using var channels = new Channels(cluster, ProductionRows.Connections, members: 3);
         using var upkeep = new Channels(cluster, connections: 3, members: 3);
         var plan = new LoadPlan { Channels = channels.All, Clients = ProductionRows.Clients, WarmUp = 2 * options.FirstWarmUp };
-        var full = await PutAsync(plan with { Duration = 2 * options.Duration }).ConfigureAwait(false);
-        await CompactAsync(upkeep.All[0]).ConfigureAwait(false);
+        var full = await PutAsync(plan with { Duration = 2 * options.Duration });
+        await CompactAsync(upkeep.All[0]);
 
         var (burdens, began) = (Task.CompletedTask, 0L);
-        var syncsBefore = await SlowSyncs.ReadAsync(cluster).ConfigureAwait(false);
+        var syncsBefore = await SlowSyncs.ReadAsync(cluster);
         cluster.Memory.Forget();
         var half = await PutAsync(plan with
         {
@@ -45,13 +45,13 @@ internal sealed class TailsRun(BenchmarkOptions options)
                 // To find a pause in a trace, such as that of `perf record -k monotonic`.
                 Console.WriteLine(FormattableString.Invariant($"second 0 is {began / (double)Stopwatch.Frequency:f3} on the monotonic clock"));
             },
-        }).ConfigureAwait(false);
-        await burdens.ConfigureAwait(false);
+        });
+        await burdens;
 
-        var syncs = await SlowSyncs.ReadAsync(cluster).ConfigureAwait(false) - syncsBefore;
+        var syncs = await SlowSyncs.ReadAsync(cluster) - syncsBefore;
         var page = new TailsReport(options, full, half, _recorder, began).Text(_done, syncs, cluster.Memory);
         Console.WriteLine(page);
-        await MarkdownReport.SaveAsync(options, page).ConfigureAwait(false);
+        await MarkdownReport.SaveAsync(options, page);
         return half.Failures.Count == 0 ? 0 : 1;
     }
 
@@ -61,13 +61,13 @@ internal sealed class TailsRun(BenchmarkOptions options)
     {
         // A compaction begins in the middle of a part, and a snapshot at its end. Work that takes longer delays the next.
         using var halves = new PeriodicTimer(options.TailsDuration / Parts / 2);
-        for (var part = 0; part < Parts && await halves.WaitForNextTickAsync().ConfigureAwait(false) && _recorder.IsMeasuring; part++)
+        for (var part = 0; part < Parts && await halves.WaitForNextTickAsync() && _recorder.IsMeasuring; part++)
         {
             var member = upkeep.All[part % upkeep.All.Count];
-            await TimeAsync(Burden.Compaction, () => CompactAsync(member)).ConfigureAwait(false);
-            await halves.WaitForNextTickAsync().ConfigureAwait(false);
+            await TimeAsync(Burden.Compaction, () => CompactAsync(member));
+            await halves.WaitForNextTickAsync();
             if (part % 2 == 0 && _recorder.IsMeasuring)
-                await TimeAsync(Burden.Snapshot, () => SaveSnapshotAsync(member)).ConfigureAwait(false);
+                await TimeAsync(Burden.Snapshot, () => SaveSnapshotAsync(member));
         }
     }
 
@@ -75,27 +75,26 @@ internal sealed class TailsRun(BenchmarkOptions options)
     {
         var started = Stopwatch.GetTimestamp();
         _recorder.Burden = burden;
-        var bytes = await work().ConfigureAwait(false);
+        var bytes = await work();
         _recorder.Burden = Burden.Nothing;
         _done.Add((burden, Stopwatch.GetElapsedTime(started), bytes));
     }
 
     private static async Task<long> CompactAsync(GrpcChannel member)
     {
-        var head = await member.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options)
-            .ConfigureAwait(false);
+        var head = await member.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options);
         var compaction = new CompactionRequest { Revision = head.Header.Revision, Physical = true };
-        await member.UnaryAsync("/etcdserverpb.KV/Compact", compaction, CompactionResponse.Parser, ClusterLoad.Options).ConfigureAwait(false);
+        await member.UnaryAsync("/etcdserverpb.KV/Compact", compaction, CompactionResponse.Parser, ClusterLoad.Options);
         return 0;
     }
 
     private static async Task<long> SaveSnapshotAsync(GrpcChannel member)
     {
         using var stream = member.OpenStream("/etcdserverpb.Maintenance/Snapshot", ClusterLoad.Options);
-        await stream.WriteAsync(ReadOnlyMemory<byte>.Empty).ConfigureAwait(false);
-        await stream.CompleteAsync().ConfigureAwait(false);
+        await stream.WriteAsync(ReadOnlyMemory<byte>.Empty);
+        await stream.CompleteAsync();
         long bytes = 0;
-        while (await stream.MoveNextAsync().ConfigureAwait(false))
+        while (await stream.MoveNextAsync())
             bytes += stream.Current.Length;
         return bytes;
     }
@@ -111,7 +110,7 @@ internal readonly record struct SlowSyncs(double All, double Over16Ms)
     public static async Task<SlowSyncs> ReadAsync(MeasuredCluster cluster)
     {
         Task<double> SumAsync(string suffix) => cluster.SumAsync(line => line.StartsWith(Metric + suffix, StringComparison.Ordinal));
-        var all = await SumAsync("_count ").ConfigureAwait(false);
-        return new SlowSyncs(all, all - await SumAsync("_bucket{le=\"0.016\"}").ConfigureAwait(false));
+        var all = await SumAsync("_count ");
+        return new SlowSyncs(all, all - await SumAsync("_bucket{le=\"0.016\"}"));
     }
 }

@@ -26,7 +26,7 @@ internal static class DiscoveredEndpoints
             var name = $"_{service}{suffix}._tcp.{domain}";
             try
             {
-                var records = await lookup.FindAsync(GoText.ToUnicode(name), stopping).ConfigureAwait(false);
+                var records = await lookup.FindAsync(GoText.ToUnicode(name), stopping);
                 // An empty target means that the domain does not offer the service (RFC 2782).
                 found.AddRange(records.Select(record => string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"))
                     .Where(static endpoint => MemberUrl.TryRead(endpoint, out _, out _)));

@@ -16,18 +16,18 @@ internal static class AlarmCommands
     private static async Task ListAsync(Invocation call)
     {
         RefuseArguments(call, "list");
-        call.Printer.Alarm(await call.Client.Maintenance.AlarmsAsync(call.Stopping).ConfigureAwait(false));
+        call.Printer.Alarm(await call.Client.Maintenance.AlarmsAsync(call.Stopping));
     }
 
     /// <summary>Disarms each alarm, because there is no call that disarms all of them.</summary>
     private static async Task DisarmAsync(Invocation call)
     {
         RefuseArguments(call, "disarm");
-        var raised = await call.Client.Maintenance.AlarmsAsync(call.Stopping).ConfigureAwait(false);
+        var raised = await call.Client.Maintenance.AlarmsAsync(call.Stopping);
         var disarmed = new AlarmResponse();
         foreach (var alarm in raised.Alarms)
         {
-            await call.Client.Maintenance.DisarmAsync(alarm, call.Stopping).ConfigureAwait(false);
+            await call.Client.Maintenance.DisarmAsync(alarm, call.Stopping);
             disarmed.Alarms.Add(alarm);
         }
 

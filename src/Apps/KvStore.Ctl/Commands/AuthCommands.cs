@@ -23,12 +23,12 @@ internal static class AuthCommands
         {
             try
             {
-                await call.Client.Auth.EnableAsync(new AuthEnableRequest(), call.Stopping).ConfigureAwait(false);
+                await call.Client.Auth.EnableAsync(new AuthEnableRequest(), call.Stopping);
                 break;
             }
             catch (GrpcException refused) when (refused.Message == "etcdserver: root user does not have root role")
             {
-                await GiveRootItsRoleAsync(call).ConfigureAwait(false);
+                await GiveRootItsRoleAsync(call);
             }
         }
 
@@ -39,26 +39,26 @@ internal static class AuthCommands
     {
         try
         {
-            await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, call.Stopping).ConfigureAwait(false);
+            await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, call.Stopping);
         }
         catch (GrpcException there) when (there.Message == "etcdserver: role name already exists")
         {
         }
 
-        await call.Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, call.Stopping).ConfigureAwait(false);
+        await call.Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, call.Stopping);
     }
 
     private static async Task DisableAsync(Invocation call)
     {
         RefuseArguments(call, "disable");
-        await call.Client.Auth.DisableAsync(new AuthDisableRequest(), call.Stopping).ConfigureAwait(false);
+        await call.Client.Auth.DisableAsync(new AuthDisableRequest(), call.Stopping);
         call.Output.Write("Authentication Disabled\n");
     }
 
     private static async Task StatusAsync(Invocation call)
     {
         RefuseArguments(call, "status");
-        var answer = await call.Client.Auth.StatusAsync(new AuthStatusRequest(), call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.StatusAsync(new AuthStatusRequest(), call.Stopping);
         call.Printer.Confirm(answer, $"Authentication Status: {Rows.Bool(answer.Enabled)}\nAuthRevision: {answer.AuthRevision}");
     }
 

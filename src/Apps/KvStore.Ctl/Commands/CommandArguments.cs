@@ -64,7 +64,7 @@ internal static class MemberEndpoints
     {
         if (!call.Line.GetValue(Cluster))
             return call.Endpoints;
-        var members = await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, call.Stopping).ConfigureAwait(false);
+        var members = await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, call.Stopping);
         return [.. members.Members.SelectMany(member => member.ClientURLs).Select(GoText.Of)];
     }
 }

@@ -17,7 +17,7 @@ internal static class CompactionCommand
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var revision, out var error))
             throw new CtlException(ExitCode.Error, error);
         var request = new CompactionRequest { Revision = revision, Physical = call.Line.GetValue<bool>("--physical") };
-        await call.Client.Kv.CompactAsync(request, call.Stopping).ConfigureAwait(false);
+        await call.Client.Kv.CompactAsync(request, call.Stopping);
         call.Output.Write($"compacted revision {revision}\n");
     }
 }

@@ -28,7 +28,7 @@ internal static class ConsoleCommand
 
         using var api = new ConsoleApi(call, mayWrite, mayEdit);
         // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no quorum.
-        await api.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping).ConfigureAwait(false);
+        await api.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping);
         using var server = new ConsoleServer((int)port, api);
         var mode = (mayWrite, mayEdit) switch
         {
@@ -38,13 +38,13 @@ internal static class ConsoleCommand
             (false, false) => "is read-only",
         };
         call.Errors.Write($"Open this address in a browser, and keep it secret. The console {mode}. Ctrl-C stops it.\n");
-        await call.Errors.FlushAsync(call.Stopping).ConfigureAwait(false);
+        await call.Errors.FlushAsync(call.Stopping);
         call.Output.Write($"{server.Address}\n");
-        await call.Output.FlushAsync(call.Stopping).ConfigureAwait(false);
+        await call.Output.FlushAsync(call.Stopping);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
         Task[] parts = [api.Monitor.RunAsync(ending.Token), server.RunAsync(ending.Token)];
-        await Task.WhenAny(parts).ConfigureAwait(false);
-        await ending.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(parts).ConfigureAwait(false);
+        await Task.WhenAny(parts);
+        await ending.CancelAsync();
+        await Task.WhenAll(parts);
     }
 }

@@ -17,18 +17,18 @@ internal static class DefragCommand
     {
         if (call.Line.IsGiven(DataDirectory.Flag.Name))
         {
-            await OfflineDefragCommand.RunAsync(call).ConfigureAwait(false);
+            await OfflineDefragCommand.RunAsync(call);
             return;
         }
 
         var failures = 0;
-        foreach (var endpoint in await MemberEndpoints.OfAsync(call).ConfigureAwait(false))
+        foreach (var endpoint in await MemberEndpoints.OfAsync(call))
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
             var started = Stopwatch.GetTimestamp();
             try
             {
-                await client.Maintenance.DefragmentAsync(call.Stopping).ConfigureAwait(false);
+                await client.Maintenance.DefragmentAsync(call.Stopping);
                 call.Output.Write($"Finished defragmenting etcd member[{endpoint}]. took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n");
             }
             catch (GrpcException failed)
@@ -64,7 +64,7 @@ internal static class OfflineDefragCommand
         var started = Stopwatch.GetTimestamp();
         try
         {
-            var (before, after) = await DataDirectory.WithAsync(call, StoppedMember.Rewrite).ConfigureAwait(false);
+            var (before, after) = await DataDirectory.WithAsync(call, StoppedMember.Rewrite);
             call.Errors.Write(
                 $"defragmented {directory}: {GoNumbers.Size((ulong)before.TotalBytes)} before, {GoNumbers.Size((ulong)after.TotalBytes)} after, "
                 + $"took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n");

@@ -28,7 +28,7 @@ internal static class DelCommand
     }
 
     private static async Task RunAsync(Invocation call) =>
-        call.Printer.Del(await call.Client.Kv.DeleteRangeAsync(Request(call, call.Arguments, call.Line), call.Stopping).ConfigureAwait(false));
+        call.Printer.Del(await call.Client.Kv.DeleteRangeAsync(Request(call, call.Arguments, call.Line), call.Stopping));
 
     private static void WaitForSecondThoughts(Invocation call, List<string> arguments)
     {

@@ -34,7 +34,7 @@ internal static class DowngradeCommands
 
     private static async Task RunAsync(Invocation call, string act, DowngradeRequest.Types.DowngradeAction action, string target)
     {
-        var answer = await call.Client.Maintenance.DowngradeAsync(new DowngradeRequest { Action = action, Version = target }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Maintenance.DowngradeAsync(new DowngradeRequest { Action = action, Version = target }, call.Stopping);
         call.Printer.Confirm(answer, $"Downgrade {act} success, cluster version {GoText.Of(answer.Version)}");
     }
 }

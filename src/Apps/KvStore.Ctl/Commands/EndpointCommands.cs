@@ -34,10 +34,10 @@ internal static class EndpointCommands
         var failure = await EachAsync(call, "status", async endpoint =>
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            var status = await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false);
-            var release = MemberRelease.IsWanted(call) ? await MemberRelease.ReadAsync(call, endpoint).ConfigureAwait(false) : null;
+            var status = await client.Maintenance.StatusAsync(call.Stopping);
+            var release = MemberRelease.IsWanted(call) ? await MemberRelease.ReadAsync(call, endpoint) : null;
             found.Add(new EndpointStatus(endpoint, status, release));
-        }).ConfigureAwait(false);
+        });
         call.Printer.EndpointStatus(found);
         if (failure is not null)
             throw new CtlException(ExitCode.Error, "");
@@ -50,8 +50,8 @@ internal static class EndpointCommands
         var failure = await EachAsync(call, "hash", async endpoint =>
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            found.Add(new EndpointHash(endpoint, await client.Maintenance.HashKvAsync(request, call.Stopping).ConfigureAwait(false)));
-        }).ConfigureAwait(false);
+            found.Add(new EndpointHash(endpoint, await client.Maintenance.HashKvAsync(request, call.Stopping)));
+        });
         call.Printer.EndpointHash(found);
         if (failure is not null)
             throw new CtlException(ExitCode.Error, failure);
@@ -63,11 +63,11 @@ internal static class EndpointCommands
         string? failure = null;
         // As in etcdctl, an empty list of endpoints is an error here, but not for `endpoint health`.
         _ = call.ClientOptions;
-        foreach (var endpoint in await MemberEndpoints.OfAsync(call).ConfigureAwait(false))
+        foreach (var endpoint in await MemberEndpoints.OfAsync(call))
         {
             try
             {
-                await ask(endpoint).ConfigureAwait(false);
+                await ask(endpoint);
             }
             catch (Exception failed) when (failed is GrpcException or ArgumentException)
             {
@@ -83,8 +83,8 @@ internal static class EndpointCommands
 
     private static async Task HealthAsync(Invocation call)
     {
-        var endpoints = await MemberEndpoints.OfAsync(call).ConfigureAwait(false);
-        var found = await Task.WhenAll(endpoints.Select(endpoint => CheckAsync(call, endpoint))).ConfigureAwait(false);
+        var endpoints = await MemberEndpoints.OfAsync(call);
+        var found = await Task.WhenAll(endpoints.Select(endpoint => CheckAsync(call, endpoint)));
         foreach (var endpoint in found.Where(static endpoint => endpoint.Cause is not null))
             call.Errors.Write($"{endpoint.Cause}\n");
         call.Printer.EndpointHealth(found, call.Errors);
@@ -98,9 +98,9 @@ internal static class EndpointCommands
         try
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            if (await ReadAsync(client, call.Stopping).ConfigureAwait(false) is { } failed)
+            if (await ReadAsync(client, call.Stopping) is { } failed)
                 return new EndpointHealth(endpoint, IsHealthy: false, Stopwatch.GetElapsedTime(started), ErrorText.Of(failed), ErrorText.CauseOf(failed));
-            var error = await AlarmsAsync(client, call.Stopping).ConfigureAwait(false);
+            var error = await AlarmsAsync(client, call.Stopping);
             return new EndpointHealth(endpoint, error.Length == 0, Stopwatch.GetElapsedTime(started), error);
         }
         catch (ArgumentException unusable)
@@ -116,7 +116,7 @@ internal static class EndpointCommands
     {
         try
         {
-            await client.Kv.RangeAsync(new RangeRequest { Key = GoText.ToBytes("health") }, stopping).ConfigureAwait(false);
+            await client.Kv.RangeAsync(new RangeRequest { Key = GoText.ToBytes("health") }, stopping);
             return null;
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
@@ -133,7 +133,7 @@ internal static class EndpointCommands
     {
         try
         {
-            var answer = await client.Maintenance.AlarmsAsync(stopping).ConfigureAwait(false);
+            var answer = await client.Maintenance.AlarmsAsync(stopping);
             return answer.Alarms.Count == 0
                 ? ""
                 : "Active Alarm(s): " + string.Concat(answer.Alarms.Select(alarm => SimplePrinter.AlarmName(alarm.Alarm) + " "));

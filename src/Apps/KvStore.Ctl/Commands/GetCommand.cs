@@ -75,8 +75,8 @@ internal static class GetCommand
         if (call.Line.GetValue<bool>("--skip-hash-check"))
             throw new CtlException(ExitCode.BadArguments, "--skip-hash-check needs --snapshot");
         var answer = call.Line.GetValue<bool>("--stream")
-            ? await JoinedAsync(call, request).ConfigureAwait(false)
-            : await call.Client.Kv.RangeAsync(request, call.Stopping).ConfigureAwait(false);
+            ? await JoinedAsync(call, request)
+            : await call.Client.Kv.RangeAsync(request, call.Stopping);
         PrinterFor(call, request).Get(answer);
     }
 
@@ -91,7 +91,7 @@ internal static class GetCommand
         var whole = new RangeResponse();
         try
         {
-            await foreach (var piece in call.Client.Kv.RangeStreamAsync(request, limit.Token).ConfigureAwait(false))
+            await foreach (var piece in call.Client.Kv.RangeStreamAsync(request, limit.Token))
                 whole.MergeFrom(piece);
             Sort(whole, request);
             return whole;

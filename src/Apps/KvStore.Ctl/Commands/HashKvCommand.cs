@@ -24,7 +24,7 @@ internal static class HashKvCommand
         if (call.Arguments.Count != (isDirectory ? 0 : 1))
             throw new CtlException(ExitCode.Error, $"accepts {(isDirectory ? 0 : 1)} arg(s), received {call.Arguments.Count}") { UsageOf = call.Command };
         var revision = new Revision(call.Line.GetValue(Revision));
-        call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision).ConfigureAwait(false) : OfFile(call.Arguments[0], revision));
+        call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call.Arguments[0], revision));
     }
 
     private static async Task<SnapshotHash> OfDirectoryAsync(Invocation call, Revision revision)
@@ -32,7 +32,7 @@ internal static class HashKvCommand
         try
         {
             return await DataDirectory.WithAsync(call, (files, stores, options) =>
-                StoppedMember.Read(files, stores, options, store => SnapshotHash.Of(store, revision, NoTrace.Instance))).ConfigureAwait(false);
+                StoppedMember.Read(files, stores, options, store => SnapshotHash.Of(store, revision, NoTrace.Instance)));
         }
         catch (StorageException refused)
         {

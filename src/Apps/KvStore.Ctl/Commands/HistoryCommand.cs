@@ -35,7 +35,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
 
     private async Task PrintAsync(long from)
     {
-        var now = await ReadAsync(revision: 0).ConfigureAwait(false);
+        var now = await ReadAsync(revision: 0);
         if (from > now.Header.Revision)
             throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
         // For a key that exists, the end does not depend on progress notifications, which old releases of etcd send too early.
@@ -44,22 +44,22 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         {
             try
             {
-                await PrintStateAsync(from).ConfigureAwait(false);
+                await PrintStateAsync(from);
                 if (_printed < until)
-                    await FollowAsync(from, until, needsProgress: now.Kvs.Count == 0).ConfigureAwait(false);
+                    await FollowAsync(from, until, needsProgress: now.Kvs.Count == 0);
                 break;
             }
             catch (CompactedException compacted)
             {
                 (from, _value) = (compacted.CompactRevision.Value, null);
-                await NoteAsync($"revisions before {from} are compacted").ConfigureAwait(false);
+                await NoteAsync($"revisions before {from} are compacted");
                 if (from > now.Header.Revision)
                     throw new CtlException(ExitCode.Error, "the versions were compacted while they were read; run the command again");
             }
         }
 
         if (_printed == 0)
-            await NoteAsync("the key is in none of the revisions that were read").ConfigureAwait(false);
+            await NoteAsync("the key is in none of the revisions that were read");
     }
 
     /// <summary>The version that was current at a revision outlives the compaction of its own revision, but no watch reports it.</summary>
@@ -67,7 +67,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     {
         try
         {
-            if ((await ReadAsync(revision).ConfigureAwait(false)).Kvs is [var pair])
+            if ((await ReadAsync(revision)).Kvs is [var pair])
                 Print(pair.ModRevision, pair.Version, pair.Lease, pair.Value.Span);
         }
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.Compacted.Text)
@@ -79,16 +79,16 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     private async Task FollowAsync(long from, long until, bool needsProgress)
     {
         var options = new WatchOptions { From = new Revision(from) };
-        await using var watch = await call.Client.Watch.StartAsync(KeyRange.One(key), options, call.Stopping).ConfigureAwait(false);
+        await using var watch = await call.Client.Watch.StartAsync(KeyRange.One(key), options, call.Stopping);
         for (var reached = 0L; reached < until;)
         {
-            await call.Output.FlushAsync().ConfigureAwait(false);
-            if (await watch.ReadWithinAsync(ProgressPause, call.Environment.Time, call.Stopping).ConfigureAwait(false) is not { } batch)
+            await call.Output.FlushAsync();
+            if (await watch.ReadWithinAsync(ProgressPause, call.Environment.Time, call.Stopping) is not { } batch)
             {
                 // A watch waits for a lost cluster for ever. This call fails after --command-timeout.
-                await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, CountOnly = true }, call.Stopping).ConfigureAwait(false);
+                await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, CountOnly = true }, call.Stopping);
                 if (needsProgress)
-                    await watch.RequestProgressAsync(call.Stopping).ConfigureAwait(false);
+                    await watch.RequestProgressAsync(call.Stopping);
                 continue;
             }
 
@@ -99,7 +99,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     }
 
     private async Task<RangeResponse> ReadAsync(long revision) =>
-        await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, Revision = revision }, call.Stopping).ConfigureAwait(false);
+        await call.Client.Kv.RangeAsync(new RangeRequest { Key = key, Revision = revision }, call.Stopping);
 
     /// <summary>Version zero is a deletion.</summary>
     private void Print(long revision, long version, long lease, ReadOnlySpan<byte> stored)
@@ -129,8 +129,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
 
     private async Task NoteAsync(string text)
     {
-        await call.Output.FlushAsync().ConfigureAwait(false);
-        await call.Errors.WriteAsync(text + "\n").ConfigureAwait(false);
-        await call.Errors.FlushAsync().ConfigureAwait(false);
+        await call.Output.FlushAsync();
+        await call.Errors.WriteAsync(text + "\n");
+        await call.Errors.FlushAsync();
     }
 }

@@ -32,7 +32,7 @@ internal static class LeaseCommands
             throw new CtlException(ExitCode.BadArguments, "lease grant command needs TTL argument");
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var ttl, out var error))
             throw new CtlException(ExitCode.BadArguments, $"bad TTL ({error})");
-        var answer = await Or("failed to grant lease", call.Client.Lease.GrantAsync(new LeaseGrantRequest { TTL = ttl }, call.Stopping)).ConfigureAwait(false);
+        var answer = await Or("failed to grant lease", call.Client.Lease.GrantAsync(new LeaseGrantRequest { TTL = ttl }, call.Stopping));
         call.Printer.Grant(answer);
     }
 
@@ -41,7 +41,7 @@ internal static class LeaseCommands
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "lease revoke command needs 1 argument");
         var id = Ids.Lease(call.Arguments[0]);
-        var answer = await Or("failed to revoke lease", call.Client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = id }, call.Stopping)).ConfigureAwait(false);
+        var answer = await Or("failed to revoke lease", call.Client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = id }, call.Stopping));
         call.Printer.Revoke(id, answer);
     }
 
@@ -50,12 +50,12 @@ internal static class LeaseCommands
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "lease timetolive command needs lease ID as argument");
         var request = new LeaseTimeToLiveRequest { ID = Ids.Lease(call.Arguments[0]), Keys = call.Line.GetValue<bool>("--keys") };
-        var answer = await OrBadConnection(call.Client.Lease.TimeToLiveAsync(request, call.Stopping)).ConfigureAwait(false);
+        var answer = await OrBadConnection(call.Client.Lease.TimeToLiveAsync(request, call.Stopping));
         call.Printer.TimeToLive(answer, request.Keys);
     }
 
     private static async Task ListAsync(Invocation call) =>
-        call.Printer.Leases(await OrBadConnection(call.Client.Lease.ListAsync(call.Stopping)).ConfigureAwait(false));
+        call.Printer.Leases(await OrBadConnection(call.Client.Lease.ListAsync(call.Stopping)));
 
     private static async Task KeepAliveAsync(Invocation call)
     {
@@ -64,15 +64,15 @@ internal static class LeaseCommands
         var id = Ids.Lease(call.Arguments[0]);
         if (call.Line.GetValue<bool>("--once"))
         {
-            call.Printer.KeepAlive(await OrBadConnection(call.Client.Lease.KeepAliveOnceAsync(id, call.Stopping)).ConfigureAwait(false));
+            call.Printer.KeepAlive(await OrBadConnection(call.Client.Lease.KeepAliveOnceAsync(id, call.Stopping)));
             return;
         }
 
         call.Environment.EndWithReader();
-        await foreach (var answer in call.Client.Lease.KeepAliveAsync(id, call.Stopping).ConfigureAwait(false))
+        await foreach (var answer in call.Client.Lease.KeepAliveAsync(id, call.Stopping))
         {
             call.Printer.KeepAlive(answer);
-            await call.Output.FlushAsync(call.Stopping).ConfigureAwait(false);
+            await call.Output.FlushAsync(call.Stopping);
         }
 
         if (call.Printer is SimplePrinter)
@@ -83,7 +83,7 @@ internal static class LeaseCommands
     {
         try
         {
-            return await work.ConfigureAwait(false);
+            return await work;
         }
         catch (GrpcException refused)
         {
@@ -95,7 +95,7 @@ internal static class LeaseCommands
     {
         try
         {
-            return await work.ConfigureAwait(false);
+            return await work;
         }
         catch (GrpcException refused)
         {

@@ -46,7 +46,7 @@ internal static class LimitCommands
         if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond && !request.HasBytesPerSecond)
             throw new CtlException(ExitCode.BadArguments, $"limit set command needs {Keys}, {Bytes}, {Rate} or {ByteRate}");
         var printer = call.Printer;
-        var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping)).ConfigureAwait(false);
+        var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping));
         printer.Limits(answer, [answer.Use]);
     }
 
@@ -55,7 +55,7 @@ internal static class LimitCommands
         var request = new LimitRemoveRequest { Prefix = PrefixOf(call) };
         // The table format cannot confirm a change, and the command must not fail after it.
         var printer = call.Printer is TablePrinter ? new SimplePrinter(hex: false, call.Output) : call.Printer;
-        var answer = await ExplainedAsync(call.Client.Limits.RemoveAsync(request, call.Stopping)).ConfigureAwait(false);
+        var answer = await ExplainedAsync(call.Client.Limits.RemoveAsync(request, call.Stopping));
         printer.Confirm(answer, $"Limit of {GoText.Quote(call.Arguments[0])} removed");
     }
 
@@ -63,7 +63,7 @@ internal static class LimitCommands
     {
         if (call.Arguments.Count != 0)
             throw new CtlException(ExitCode.BadArguments, "limit list command accepts no arguments");
-        var answer = await ExplainedAsync(call.Client.Limits.ListAsync(call.Stopping)).ConfigureAwait(false);
+        var answer = await ExplainedAsync(call.Client.Limits.ListAsync(call.Stopping));
         call.Printer.Limits(answer, answer.Limits);
     }
 
@@ -75,7 +75,7 @@ internal static class LimitCommands
     {
         try
         {
-            return await answer.ConfigureAwait(false);
+            return await answer;
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {

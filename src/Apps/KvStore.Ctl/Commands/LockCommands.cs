@@ -28,16 +28,16 @@ internal static class LockCommand
             call,
             ttl > 0 ? ttl : Waiting.SessionSeconds,
             "mutex: session is expired",
-            async session => (await session.LockAsync(name, call.Stopping).ConfigureAwait(false)).Key).ConfigureAwait(false);
-        await using (place.ConfigureAwait(false))
+            async session => (await session.LockAsync(name, call.Stopping)).Key);
+        await using (place)
         {
-            var shown = await place.ReadKeyAsync().ConfigureAwait(false);
+            var shown = await place.ReadKeyAsync();
             if (shown.Kvs.Count == 0)
                 throw new CtlException(ExitCode.Error, "lock lost on init");
             if (call.Arguments.Count > 1)
-                await ExecuteAsync(call, place, shown).ConfigureAwait(false);
+                await ExecuteAsync(call, place, shown);
             else
-                await place.HoldAsync(shown, "session expired").ConfigureAwait(false);
+                await place.HoldAsync(shown, "session expired");
         }
     }
 
@@ -47,10 +47,10 @@ internal static class LockCommand
     /// </summary>
     private static async Task ExecuteAsync(Invocation call, WonPlace place, RangeResponse held)
     {
-        var failure = await RunProgramAsync(call, held).ConfigureAwait(false);
+        var failure = await RunProgramAsync(call, held);
         try
         {
-            await place.ReleaseAsync().ConfigureAwait(false);
+            await place.ReleaseAsync();
         }
         catch (Exception failed) when (failed is GrpcException or CtlException && failure is not null)
         {
@@ -69,7 +69,7 @@ internal static class LockCommand
                 call.Arguments[1..],
                 hasInput: false,
                 [("ETCD_LOCK_KEY", GoText.OfBytes(held.Kvs[0].Key)), ("ETCD_LOCK_REV", held.Header.Revision.ToString(CultureInfo.InvariantCulture))],
-                call.Environment.Terminating).ConfigureAwait(false);
+                call.Environment.Terminating);
         }
         catch (Win32Exception refused)
         {
@@ -105,10 +105,10 @@ internal static class ElectCommand
         try
         {
             var request = new LeaderRequest { Name = GoText.ToBytes(call.Arguments[0]) };
-            await foreach (var leader in call.Client.Election.ObserveAsync(request, call.Stopping).ConfigureAwait(false))
+            await foreach (var leader in call.Client.Election.ObserveAsync(request, call.Stopping))
             {
                 call.Printer.Get(new RangeResponse { Header = leader.Header, Kvs = { leader.Kv } });
-                await call.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+                await call.Output.FlushAsync(CancellationToken.None);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
@@ -124,8 +124,8 @@ internal static class ElectCommand
             call,
             Waiting.SessionSeconds,
             "election: not leader",
-            async session => (await session.CampaignAsync(name, value, call.Stopping).ConfigureAwait(false)).Key).ConfigureAwait(false);
-        await using (place.ConfigureAwait(false))
-            await place.HoldAsync(await place.ReadKeyAsync().ConfigureAwait(false), "elect: session expired").ConfigureAwait(false);
+            async session => (await session.CampaignAsync(name, value, call.Stopping)).Key);
+        await using (place)
+            await place.HoldAsync(await place.ReadKeyAsync(), "elect: session expired");
     }
 }

@@ -51,7 +51,7 @@ internal static class MakeMirrorCommand
             ReportOutagesAsync(call, mirror, "destination", destination, plan.DestinationPrefix, reporting.Token));
         try
         {
-            await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () => $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}").ConfigureAwait(false);
+            await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () => $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}");
         }
         catch (Exception ended) when (ended is GrpcException { Code: StatusCode.ResourceExhausted }
             || (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested))
@@ -62,8 +62,8 @@ internal static class MakeMirrorCommand
         }
         finally
         {
-            await reporting.CancelAsync().ConfigureAwait(false);
-            await report.ConfigureAwait(false);
+            await reporting.CancelAsync();
+            await report;
         }
     }
 
@@ -96,10 +96,10 @@ internal static class MakeMirrorCommand
         using var timer = new PeriodicTimer(ReportEvery, call.Environment.Time);
         try
         {
-            while (await timer.WaitForNextTickAsync(ended).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(ended))
             {
-                await call.Output.WriteAsync(mirror.Total.ToString(CultureInfo.InvariantCulture) + "\n").ConfigureAwait(false);
-                await call.Output.FlushAsync(ended).ConfigureAwait(false);
+                await call.Output.WriteAsync(mirror.Total.ToString(CultureInfo.InvariantCulture) + "\n");
+                await call.Output.FlushAsync(ended);
             }
         }
         catch (OperationCanceledException)
@@ -120,13 +120,13 @@ internal static class MakeMirrorCommand
             var total = 0L;
             do
             {
-                if (total == mirror.Total && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended).ConfigureAwait(false) is { } cause)
-                    await call.Progress.InsertAsync(WarningLine.Of($"cannot reach the {role}; still trying", "error", cause)).ConfigureAwait(false);
+                if (total == mirror.Total && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended) is { } cause)
+                    await call.Progress.InsertAsync(WarningLine.Of($"cannot reach the {role}; still trying", "error", cause));
                 else if (total == mirror.Total && role == "destination" && mirror.Refusal is { } refusal)
-                    await call.Progress.InsertAsync(WarningLine.Of("the destination refuses the changes; still trying", "error", refusal)).ConfigureAwait(false);
+                    await call.Progress.InsertAsync(WarningLine.Of("the destination refuses the changes; still trying", "error", refusal));
                 total = mirror.Total;
             }
-            while (await timer.WaitForNextTickAsync(ended).ConfigureAwait(false));
+            while (await timer.WaitForNextTickAsync(ended));
         }
         catch (OperationCanceledException)
         {
@@ -141,7 +141,7 @@ internal static class MakeMirrorCommand
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, ended);
         try
         {
-            await cluster.Kv.RangeAsync(new RangeRequest { Key = KeyRange.Prefix(prefix.ToByteArray()).Key, CountOnly = true }, limit.Token).ConfigureAwait(false);
+            await cluster.Kv.RangeAsync(new RangeRequest { Key = KeyRange.Prefix(prefix.ToByteArray()).Key, CountOnly = true }, limit.Token);
             return null;
         }
         catch (Exception failed) when (failed is OperationCanceledException or GrpcException)
@@ -184,22 +184,22 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         var begin = plan.FirstRevision;
         if (plan.CopiesFirst)
         {
-            var at = await CopyAsync(stopping).ConfigureAwait(false);
+            var at = await CopyAsync(stopping);
             begin = at + 1;
         }
 
-        await FollowAsync(begin, stopping).ConfigureAwait(false);
+        await FollowAsync(begin, stopping);
     }
 
     private async Task<long> CopyAsync(CancellationToken stopping)
     {
         var range = KeyRange.Prefix(plan.Prefix.ToByteArray());
-        var newest = await source.Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, CountOnly = true }, stopping).ConfigureAwait(false);
+        var newest = await source.Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, CountOnly = true }, stopping);
         var revision = newest.Header.Revision;
         var copied = new ReadOptions { AtRevision = new Primitives.Revision(revision) };
-        await foreach (var pair in source.Kv.ReadAllAsync(range, copied, cancellationToken: stopping).ConfigureAwait(false))
-            await AddAsync(Put(pair.Key.ToByteString(), pair.Value.ToByteString()), stopping).ConfigureAwait(false);
-        await CommitAsync(stopping).ConfigureAwait(false);
+        await foreach (var pair in source.Kv.ReadAllAsync(range, copied, cancellationToken: stopping))
+            await AddAsync(Put(pair.Key.ToByteString(), pair.Value.ToByteString()), stopping);
+        await CommitAsync(stopping);
         Interlocked.Exchange(ref _revision, revision);
         return revision;
     }
@@ -208,13 +208,13 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     {
         var range = KeyRange.Prefix(plan.Prefix.ToByteArray());
         var request = new WatchCreateRequest { Key = range.Key, RangeEnd = range.End, StartRevision = begin, Fragment = true };
-        await foreach (var answer in source.Watch.Open(request).ReadAllAsync(stopping).ConfigureAwait(false))
+        await foreach (var answer in source.Watch.Open(request).ReadAllAsync(stopping))
         {
             if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))
                 throw new CtlException(ExitCode.Error, "etcdserver: mvcc: required revision has been compacted");
             if (answer.Canceled)
                 throw new CtlException(ExitCode.Error, answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : "watch is canceled by the server");
-            await ApplyAsync(answer.Events, stopping).ConfigureAwait(false);
+            await ApplyAsync(answer.Events, stopping);
         }
     }
 
@@ -223,10 +223,10 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         for (var at = 0; at < events.Count; at++)
         {
             var change = events[at];
-            await AddAsync(change.Type == Event.Types.EventType.Put ? Put(change.Kv.Key, change.Kv.Value) : Delete(change.Kv.Key), stopping).ConfigureAwait(false);
+            await AddAsync(change.Type == Event.Types.EventType.Put ? Put(change.Kv.Key, change.Kv.Value) : Delete(change.Kv.Key), stopping);
             if (at + 1 < events.Count && events[at + 1].Kv.ModRevision == change.Kv.ModRevision)
                 continue;
-            await CommitAsync(stopping).ConfigureAwait(false);
+            await CommitAsync(stopping);
             Interlocked.Exchange(ref _revision, change.Kv.ModRevision);
         }
     }
@@ -239,7 +239,7 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     {
         var bytes = operation.CalculateSize();
         if (_pending.Count == plan.TxnOperationsMax || (_pending.Count > 0 && _pendingBytes + bytes > MirrorPlan.TxnBytesMax))
-            await CommitAsync(stopping).ConfigureAwait(false);
+            await CommitAsync(stopping);
         _pending.Add(operation);
         _pendingBytes += bytes;
     }
@@ -257,13 +257,13 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         {
             try
             {
-                await destination.Kv.TxnAsync(request, stopping).ConfigureAwait(false);
+                await destination.Kv.TxnAsync(request, stopping);
                 break;
             }
             catch (GrpcException away) when (away.IsPassing())
             {
                 Refusal = away.Message;
-                await Task.Delay(destination.Options.ResumePause, destination.Options.Time, stopping).ConfigureAwait(false);
+                await Task.Delay(destination.Options.ResumePause, destination.Options.Time, stopping);
             }
         }
 

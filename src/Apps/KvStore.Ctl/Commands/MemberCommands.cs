@@ -53,9 +53,9 @@ internal static class MemberCommands
             throw new CtlException(ExitCode.BadArguments, "a read replica is not promoted; leave out --auto-promote or --read-replica");
         if (call.Line.GetValue<bool>("--auto-promote") && !request.IsLearner)
             throw new CtlException(ExitCode.BadArguments, "--auto-promote needs --learner");
-        var answer = isReplica ? Added(await SetReplicaAsync(call.Client, new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true }, call.Stopping).ConfigureAwait(false))
-            : call.Line.GetValue(AutoPromote) ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping).ConfigureAwait(false))
-            : await call.Client.Cluster.AddAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = isReplica ? Added(await SetReplicaAsync(call.Client, new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true }, call.Stopping))
+            : call.Line.GetValue(AutoPromote) ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping))
+            : await call.Client.Cluster.AddAsync(request, call.Stopping);
         call.Printer.MemberAdd(answer);
         if (call.Printer is SimplePrinter)
             WriteEnvironment(call, call.Arguments[0], call.Line.GetRequiredValue<string>("--peer-urls"), answer.Member.ID, answer.Members);
@@ -67,7 +67,7 @@ internal static class MemberCommands
     {
         try
         {
-            return await client.Cluster.SetReplicaAsync(request, stopping).ConfigureAwait(false);
+            return await client.Cluster.SetReplicaAsync(request, stopping);
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {
@@ -95,19 +95,19 @@ internal static class MemberCommands
             "s" => false,
             var other => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(other)}"),
         };
-        call.Printer.MemberList(await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = linearizable }, call.Stopping).ConfigureAwait(false));
+        call.Printer.MemberList(await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = linearizable }, call.Stopping));
     }
 
     private static async Task RemoveAsync(Invocation call)
     {
         var id = OnlyId(call);
-        call.Printer.MemberRemove(id, await call.Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping).ConfigureAwait(false));
+        call.Printer.MemberRemove(id, await call.Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping));
     }
 
     private static async Task PromoteAsync(Invocation call)
     {
         var id = OnlyId(call);
-        call.Printer.MemberPromote(id, await call.Client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }, call.Stopping).ConfigureAwait(false));
+        call.Printer.MemberPromote(id, await call.Client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }, call.Stopping));
     }
 
     private static async Task UpdateAsync(Invocation call)
@@ -117,14 +117,14 @@ internal static class MemberCommands
         {
             if (call.Line.IsGiven(PeerUrls.Name))
                 throw new CtlException(ExitCode.BadArguments, "change --peer-urls and --read-replica one after the other");
-            var set = await SetReplicaAsync(call.Client, new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) }, call.Stopping).ConfigureAwait(false);
+            var set = await SetReplicaAsync(call.Client, new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) }, call.Stopping);
             call.Printer.MemberUpdate(id, new MemberUpdateResponse { Header = set.Header, Members = { set.Members } });
             return;
         }
 
         var request = new MemberUpdateRequest { ID = id };
         request.PeerURLs.AddRange(Urls(call));
-        call.Printer.MemberUpdate(id, await call.Client.Cluster.UpdateAsync(request, call.Stopping).ConfigureAwait(false));
+        call.Printer.MemberUpdate(id, await call.Client.Cluster.UpdateAsync(request, call.Stopping));
     }
 
     private static ulong OnlyId(Invocation call) => call.Arguments.Count == 1

@@ -21,7 +21,7 @@ internal static class MemberRelease
             new GrpcChannelOptions { Tls = options.Tls, ConnectTimeout = options.ConnectTimeout, OnTrace = options.OnTrace });
         try
         {
-            var text = await channel.GetTextAsync("/version", new CallOptions { Timeout = options.CallTimeout }, call.Stopping).ConfigureAwait(false);
+            var text = await channel.GetTextAsync("/version", new CallOptions { Timeout = options.CallTimeout }, call.Stopping);
             using var answer = JsonDocument.Parse(text);
             return answer.RootElement is { ValueKind: JsonValueKind.Object } versions && versions.TryGetProperty("kvstore", out var release)
                 ? GoText.Of(release.ToString())

@@ -34,7 +34,7 @@ internal static class MemberReplaceCommand
         var isAsked = false;
         while (true)
         {
-            var seen = await silence.BreakAsync(client => client.Cluster.ProgressAsync(call.Stopping)).ConfigureAwait(false);
+            var seen = await silence.BreakAsync(client => client.Cluster.ProgressAsync(call.Stopping));
             if (seen is not null)
             {
                 silence.Know(seen);
@@ -46,11 +46,11 @@ internal static class MemberReplaceCommand
                     return;
                 }
 
-                isAsked = isAsked || await AskAsync(call, silence, state, urls).ConfigureAwait(false);
+                isAsked = isAsked || await AskAsync(call, silence, state, urls);
                 progress.Show(state);
             }
 
-            await Task.Delay(LookAgain, call.Stopping).ConfigureAwait(false);
+            await Task.Delay(LookAgain, call.Stopping);
         }
     }
 
@@ -60,7 +60,7 @@ internal static class MemberReplaceCommand
         if (state.Replaced is not null && state.IsToBeAsked)
         {
             var request = new JoinRequest { PeerUrls = { urls }, Replaces = state.Replaced.Member.ID };
-            if (await silence.BreakAsync(client => client.Cluster.JoinAsync(request, call.Stopping)).ConfigureAwait(false) is not { } joined)
+            if (await silence.BreakAsync(client => client.Cluster.JoinAsync(request, call.Stopping)) is not { } joined)
                 return false;
             Introduce(call, joined.Member, joined.Members);
             return true;
@@ -170,7 +170,7 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     {
         try
         {
-            var answer = await ask(_learned ?? call.Client).ConfigureAwait(false);
+            var answer = await ask(_learned ?? call.Client);
             _since = Stopwatch.GetTimestamp();
             return answer;
         }

@@ -36,7 +36,7 @@ internal static class MigrateCommand
         try
         {
             // As with etcdutl, the server must be stopped.
-            await DataDirectory.WithAsync(call, (files, stores, options) => StoppedMember.Read(files, stores, options, _ => true)).ConfigureAwait(false);
+            await DataDirectory.WithAsync(call, (files, stores, options) => StoppedMember.Read(files, stores, options, _ => true));
         }
         catch (StorageException refused)
         {

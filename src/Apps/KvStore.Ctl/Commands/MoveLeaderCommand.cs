@@ -19,10 +19,10 @@ internal static class MoveLeaderCommand
         foreach (var endpoint in call.Endpoints)
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
-            var status = await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false);
+            var status = await client.Maintenance.StatusAsync(call.Stopping);
             if (status.Header.MemberId != status.Leader)
                 continue;
-            var answer = await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, call.Stopping).ConfigureAwait(false);
+            var answer = await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, call.Stopping);
             call.Printer.MoveLeader(status.Leader, target, answer);
             return;
         }

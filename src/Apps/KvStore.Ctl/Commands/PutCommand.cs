@@ -47,6 +47,6 @@ internal static class PutCommand
         // First, because the client may ask for a password, which comes before the value on standard input.
         var client = call.Client;
         var request = Request(call.Arguments, call.Line, () => call.InputLimit.ReadValue(call.Input));
-        call.Printer.Put(await client.Kv.PutAsync(request, call.Stopping).ConfigureAwait(false));
+        call.Printer.Put(await client.Kv.PutAsync(request, call.Stopping));
     }
 }

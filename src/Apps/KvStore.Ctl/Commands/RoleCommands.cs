@@ -58,28 +58,28 @@ internal static class RoleCommands
     private static async Task AddAsync(Invocation call)
     {
         Expect(call, 1, 1, "role add command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = Unicode(call, 0) }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = Unicode(call, 0) }, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} created");
     }
 
     private static async Task DeleteAsync(Invocation call)
     {
         Expect(call, 1, 1, "role delete command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = Unicode(call, 0) }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = Unicode(call, 0) }, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         Expect(call, 1, 1, "role get command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = Unicode(call, 0) }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = Unicode(call, 0) }, call.Stopping);
         call.Printer.Confirm(answer, Describe(call.Arguments[0], answer));
     }
 
     private static async Task ListAsync(Invocation call)
     {
         Expect(call, 0, 0, "role list command requires no arguments");
-        var answer = await call.Client.Auth.RoleListAsync(new AuthRoleListRequest(), call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleListAsync(new AuthRoleListRequest(), call.Stopping);
         if (answer.Roles.Count > 0 || call.Printer is not SimplePrinter)
             call.Printer.Confirm(answer, GoText.Of(string.Join('\n', answer.Roles)));
     }
@@ -99,7 +99,7 @@ internal static class RoleCommands
         {
             Name = Unicode(call, 0), Perm = new Permission { PermType = type, Key = keys.Key, RangeEnd = keys.RangeEnd },
         };
-        var answer = await call.Client.Auth.RoleGrantPermissionAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleGrantPermissionAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} updated");
     }
 
@@ -108,7 +108,7 @@ internal static class RoleCommands
         Expect(call, 2, 3, "role revoke-permission command requires role name and key [endkey] as its argument");
         var keys = Keys(call, 1);
         var request = new AuthRoleRevokePermissionRequest { Role = Unicode(call, 0), Key = keys.Key, RangeEnd = keys.RangeEnd };
-        var answer = await call.Client.Auth.RoleRevokePermissionAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.RoleRevokePermissionAsync(request, call.Stopping);
         // Shows the key as the user typed it. An empty key is sent to the server as the lowest possible key.
         var key = call.Arguments[1];
         call.Printer.Confirm(answer, keys.RangeEnd.IsEmpty

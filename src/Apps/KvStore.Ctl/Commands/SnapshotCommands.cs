@@ -66,7 +66,7 @@ internal static class SnapshotCommands
         var version = "";
         try
         {
-            version = await SnapshotDownload.SaveAsync(call.Client, GoText.ToUnicode(call.Arguments[0]), call.Progress, limit.Token).ConfigureAwait(false);
+            version = await SnapshotDownload.SaveAsync(call.Client, GoText.ToUnicode(call.Arguments[0]), call.Progress, limit.Token);
         }
         catch (Exception failed) when (failed is DirectoryNotFoundException or UnauthorizedAccessException)
         {

@@ -22,11 +22,11 @@ internal static class SnapshotRestoreCommand
         if (bump < 0 || bump > 0 != flags.GetValue<bool>("--mark-compacted"))
             throw new CtlException(ExitCode.BadArguments, "--mark-compacted required if --revision-bump > 0");
         var target = new RestoreTarget(call);
-        var plan = await FoundingFlags.PlanAsync(target, call.Stopping).ConfigureAwait(false);
+        var plan = await FoundingFlags.PlanAsync(target, call.Stopping);
         if (target.Replaces)
-            await Outcome.ReportAsync(call, () => ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump))).ConfigureAwait(false);
+            await Outcome.ReportAsync(call, () => ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump)));
         else
-            await CreateAsync(call, target, plan, bump).ConfigureAwait(false);
+            await CreateAsync(call, target, plan, bump);
     }
 
     /// <summary>
@@ -72,7 +72,7 @@ internal static class SnapshotRestoreCommand
                     call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", GoText.ToShown(target.DataDirectory)));
                 return SnapshotRestore.Run(
                     new OsFileSystem(), new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, source, plan, options, bump);
-            }).ConfigureAwait(false);
+            });
             call.Errors.Write($"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n");
         }
         catch (CtlException)

@@ -32,7 +32,7 @@ internal static class TakeoverCommands
     private static async Task CheckAsync(Invocation call)
     {
         RefuseArguments(call);
-        var problems = call.Line.IsGiven(DataDirectory.Flag.Name) ? CheckDirectory(call) : await CheckClusterAsync(call).ConfigureAwait(false);
+        var problems = call.Line.IsGiven(DataDirectory.Flag.Name) ? CheckDirectory(call) : await CheckClusterAsync(call);
         if (problems.Count > 0)
             throw new CtlException(ExitCode.Error, GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems)));
     }
@@ -94,19 +94,19 @@ internal static class TakeoverCommands
 
     private static async Task<List<string>> CheckClusterAsync(Invocation call)
     {
-        var members = (await call.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping).ConfigureAwait(false)).Members;
+        var members = (await call.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping)).Members;
         var problems = new List<string>();
         var leader = 0UL;
         foreach (var member in members.OrderBy(NameOf, StringComparer.Ordinal))
         {
-            if (await StatusOfAsync(call, member, problems).ConfigureAwait(false) is not { } status)
+            if (await StatusOfAsync(call, member, problems) is not { } status)
                 continue;
             leader = status.Leader == member.ID ? member.ID : leader;
             Say(call, $"{NameOf(member)}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free");
             problems.AddRange(Problems(status).Select(problem => $"{NameOf(member)}: {problem}"));
         }
 
-        await TakeoverPeerUrls.WarnAsync(call).ConfigureAwait(false);
+        await TakeoverPeerUrls.WarnAsync(call);
         SayOrder(call, [.. members], leader);
         if (problems.Count == 0)
             Say(call, "this cluster can be taken over; also run this command with --data-dir on each member, to check its files and its disk");
@@ -121,11 +121,11 @@ internal static class TakeoverCommands
             try
             {
                 using var client = new KvClient(call.ClientOptions with { Endpoints = [url] });
-                var status = await client.Maintenance.StatusAsync(call.Stopping).ConfigureAwait(false);
+                var status = await client.Maintenance.StatusAsync(call.Stopping);
                 failure = $"another member answers at {url}";
                 if (status.Header?.MemberId != member.ID)
                     continue;
-                if (await MemberRelease.ReadAsync(call, url, isQuiet: true).ConfigureAwait(false) is not { Length: > 0 } release)
+                if (await MemberRelease.ReadAsync(call, url, isQuiet: true) is not { Length: > 0 } release)
                     return status;
                 problems.Add($"{NameOf(member)} already runs KvStore {GoText.ToUnicode(release)}");
                 return null;

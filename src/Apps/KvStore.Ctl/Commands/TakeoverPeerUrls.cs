@@ -5,7 +5,7 @@ internal static class TakeoverPeerUrls
 {
     public static async Task WarnAsync(Invocation call)
     {
-        var cluster = await Examination.RunAsync(call, Doctor.IntervalDefault, Hashing.Never, call.Stopping).ConfigureAwait(false);
+        var cluster = await Examination.RunAsync(call, Doctor.IntervalDefault, Hashing.Never, call.Stopping);
         foreach (var symptom in PeerUrlChecks.OfOneWay(cluster))
             call.Output.Write(GoText.Of($"warning: {symptom.Member}: {symptom.Text} KvStore serves that way, too. {symptom.Advice}\n"));
         if (cluster.Members.Count > 1 && cluster.Readings.Where(static reading => reading.Metrics is null).Select(cluster.NameOf).ToList() is [_, ..] unread)

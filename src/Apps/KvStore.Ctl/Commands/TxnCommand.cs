@@ -23,7 +23,7 @@ internal static class TxnCommand
         Read(call, "compares:", request.Compare, TxnCompare.Parse, ref bytes);
         Read(call, "success requests (get, put, del):", request.Success, line => Operation(operations, line, call), ref bytes);
         Read(call, "failure requests (get, put, del):", request.Failure, line => Operation(operations, line, call), ref bytes);
-        call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping).ConfigureAwait(false));
+        call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping));
     }
 
     private static void Read<T>(Invocation call, string prompt, IList<T> parts, Func<string, T> parse, ref long bytes)

@@ -55,21 +55,21 @@ internal static class UserCommands
         {
             Name = GoText.ToUnicode(name), Password = GoText.ToSecret(password), Options = new Protocol.Auth.UserAddOptions { NoPassword = withoutPassword },
         };
-        var answer = await call.Client.Auth.UserAddAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserAddAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"User {name} created");
     }
 
     private static async Task DeleteAsync(Invocation call)
     {
         Expect(call, 1, "user delete command requires user name as its argument");
-        var answer = await call.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = Unicode(call, 0) }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = Unicode(call, 0) }, call.Stopping);
         call.Printer.Confirm(answer, $"User {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         Expect(call, 1, "user get command requires user name as its argument");
-        var answer = await call.Client.Auth.UserGetAsync(new AuthUserGetRequest { Name = Unicode(call, 0) }, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserGetAsync(new AuthUserGetRequest { Name = Unicode(call, 0) }, call.Stopping);
         if (!call.Line.GetValue<bool>("--detail"))
         {
             call.Printer.Confirm(answer, $"User: {call.Arguments[0]}\nRoles:{string.Concat(answer.Roles.Select(role => " " + GoText.Of(role)))}");
@@ -80,7 +80,7 @@ internal static class UserCommands
         foreach (var role in answer.Roles)
         {
             call.Output.Write("\n");
-            var detail = await call.Client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, call.Stopping).ConfigureAwait(false);
+            var detail = await call.Client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, call.Stopping);
             call.Printer.Confirm(detail, RoleCommands.Describe(GoText.Of(role), detail));
         }
     }
@@ -88,7 +88,7 @@ internal static class UserCommands
     private static async Task ListAsync(Invocation call)
     {
         Expect(call, 0, "user list command requires no arguments");
-        var answer = await call.Client.Auth.UserListAsync(new AuthUserListRequest(), call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserListAsync(new AuthUserListRequest(), call.Stopping);
         if (answer.Users.Count > 0 || call.Printer is not SimplePrinter)
             call.Printer.Confirm(answer, GoText.Of(string.Join('\n', answer.Users)));
     }
@@ -97,14 +97,14 @@ internal static class UserCommands
     {
         Expect(call, 1, "user passwd command requires user name as its argument");
         var request = new AuthUserChangePasswordRequest { Name = Unicode(call, 0), Password = GoText.ToSecret(AskPassword(call, call.Arguments[0])) };
-        call.Printer.Confirm(await call.Client.Auth.UserChangePasswordAsync(request, call.Stopping).ConfigureAwait(false), "Password updated");
+        call.Printer.Confirm(await call.Client.Auth.UserChangePasswordAsync(request, call.Stopping), "Password updated");
     }
 
     private static async Task GrantAsync(Invocation call)
     {
         Expect(call, 2, "user grant command requires user name and role name as its argument");
         var request = new AuthUserGrantRoleRequest { User = Unicode(call, 0), Role = Unicode(call, 1) };
-        var answer = await call.Client.Auth.UserGrantRoleAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserGrantRoleAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[1]} is granted to user {call.Arguments[0]}");
     }
 
@@ -112,7 +112,7 @@ internal static class UserCommands
     {
         Expect(call, 2, "user revoke-role requires user name and role name as its argument");
         var request = new AuthUserRevokeRoleRequest { Name = Unicode(call, 0), Role = Unicode(call, 1) };
-        var answer = await call.Client.Auth.UserRevokeRoleAsync(request, call.Stopping).ConfigureAwait(false);
+        var answer = await call.Client.Auth.UserRevokeRoleAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[1]} is revoked from user {call.Arguments[0]}");
     }
 

@@ -29,14 +29,14 @@ internal static class Waiting
             Session? session = null;
             try
             {
-                session = await Session.OpenAsync(call.Client, timeToLive, call.Stopping).ConfigureAwait(false);
-                return new WonPlace(call, session, await enter(session).WaitAsync(call.Stopping).ConfigureAwait(false));
+                session = await Session.OpenAsync(call.Client, timeToLive, call.Stopping);
+                return new WonPlace(call, session, await enter(session).WaitAsync(call.Stopping));
             }
             catch (PlaceLostException) when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
             {
                 // The old place would block the new one until it expires.
-                await session.DisposeAsync().ConfigureAwait(false);
-                if (await session.Ended.ConfigureAwait(false) != SessionEnd.NotRenewed)
+                await session.DisposeAsync();
+                if (await session.Ended != SessionEnd.NotRenewed)
                     throw new CtlException(ExitCode.Error, lostText);
             }
             catch (Exception failed) when (failed is OperationCanceledException or GrpcException or PlaceLostException)
@@ -53,15 +53,15 @@ internal static class Waiting
     /// <summary>Ends a session and revokes its lease. Unlike disposing, it waits for the end of an outage, and reports a failure.</summary>
     public static async Task ReleaseAsync(KvClient client, Session session, CancellationToken limit)
     {
-        await session.OrphanAsync().ConfigureAwait(false);
-        for (var patience = client.Options.SilenceTimeout!.Value; ; await Task.Delay(ReleasePause, limit).ConfigureAwait(false))
+        await session.OrphanAsync();
+        for (var patience = client.Options.SilenceTimeout!.Value; ; await Task.Delay(ReleasePause, limit))
         {
             // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout has passed.
             using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
             attempt.CancelAfter(LongTimes.Limit(patience));
             try
             {
-                await client.Lease.RevokeAsync(session.Lease, attempt.Token).ConfigureAwait(false);
+                await client.Lease.RevokeAsync(session.Lease, attempt.Token);
                 return;
             }
             catch (GrpcException gone) when (gone.Code == StatusCode.NotFound)
@@ -84,10 +84,10 @@ internal static class Waiting
     {
         var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given ? LongTimes.Limit(given) : Timeout.InfiniteTimeSpan;
         using var limit = new CancellationTokenSource();
-        await using var registration = call.Stopping.Register(() => limit.CancelAfter(timeout)).ConfigureAwait(false);
+        await using var registration = call.Stopping.Register(() => limit.CancelAfter(timeout));
         try
         {
-            await send(limit.Token).ConfigureAwait(false);
+            await send(limit.Token);
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
         {
@@ -103,7 +103,7 @@ internal sealed class WonPlace(Invocation call, Session session, KvBytes key) : 
     {
         RangeResponse read = null!;
         var request = new RangeRequest { Key = key.ToByteString() };
-        await Waiting.FinishAsync(call, async limit => read = await call.Client.Kv.RangeAsync(request, limit).ConfigureAwait(false)).ConfigureAwait(false);
+        await Waiting.FinishAsync(call, async limit => read = await call.Client.Kv.RangeAsync(request, limit));
         return read;
     }
 
@@ -111,11 +111,11 @@ internal sealed class WonPlace(Invocation call, Session session, KvBytes key) : 
     public async Task HoldAsync(RangeResponse shown, string lostText)
     {
         call.Printer.Get(shown);
-        await call.Output.FlushAsync(CancellationToken.None).ConfigureAwait(false);
+        await call.Output.FlushAsync(CancellationToken.None);
         await ((Task)session.Ended.WaitAsync(call.Stopping)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!call.Stopping.IsCancellationRequested)
             throw new CtlException(ExitCode.Error, lostText);
-        await ReleaseAsync().ConfigureAwait(false);
+        await ReleaseAsync();
     }
 
     public Task ReleaseAsync() => Waiting.FinishAsync(call, limit => Waiting.ReleaseAsync(call.Client, session, limit));

@@ -33,14 +33,14 @@ internal static class WatchCommand
         var display = ValueDisplay.Of(call.Line, call);
         if (call.Line.GetValue<bool>("--interactive"))
         {
-            await InteractiveAsync(call, display).ConfigureAwait(false);
+            await InteractiveAsync(call, display);
             return;
         }
 
         var arguments = WatchArguments.Of(call.Line, Variable(call, "WATCH_KEY"), Variable(call, "WATCH_RANGE_END"));
         if (arguments.Conflict is { } conflict)
             throw new CtlException(ExitCode.BadArguments, conflict);
-        await FollowAsync(call, call.Client.Watch.Open(arguments.Request), arguments.Program, display).ConfigureAwait(false);
+        await FollowAsync(call, call.Client.Watch.Open(arguments.Request), arguments.Program, display);
         throw new CtlException(ExitCode.Interrupted, "watch is canceled by the server");
     }
 
@@ -54,8 +54,8 @@ internal static class WatchCommand
         while (true)
         {
             // On another thread, because a watch may fail while the user types nothing.
-            var first = await Task.WhenAny(Task.Run(() => GoLines.TryRead(call.Input, out var line) ? line : null), failure.Task).WaitAsync(call.Stopping).ConfigureAwait(false);
-            var text = await first.ConfigureAwait(false)
+            var first = await Task.WhenAny(Task.Run(() => GoLines.TryRead(call.Input, out var line) ? line : null), failure.Task).WaitAsync(call.Stopping);
+            var text = await first
                 ?? throw new CtlException(ExitCode.InvalidInput, "error reading watch request line: EOF");
             text = text.TrimEnd('\r');
             var words = GoWords.Split(text);
@@ -70,7 +70,7 @@ internal static class WatchCommand
                     break;
                 case "progress":
                     foreach (var open in watchers)
-                        await open.RequestProgressAsync(call.Stopping).ConfigureAwait(false);
+                        await open.RequestProgressAsync(call.Stopping);
                     break;
                 default:
                     Complain(call, $"Invalid command {text} (only support watch)");
@@ -119,7 +119,7 @@ internal static class WatchCommand
     {
         try
         {
-            await FollowAsync(call, watcher, program, display).ConfigureAwait(false);
+            await FollowAsync(call, watcher, program, display);
         }
         catch (OperationCanceledException) when (call.Stopping.IsCancellationRequested)
         {
@@ -133,14 +133,14 @@ internal static class WatchCommand
 
     private static async Task FollowAsync(Invocation call, Watcher watcher, IReadOnlyList<string> program, ValueDisplay? display)
     {
-        await foreach (var answer in watcher.ReadAllAsync(call.Stopping).ConfigureAwait(false))
+        await foreach (var answer in watcher.ReadAllAsync(call.Stopping))
         {
             if (answer.Created && !answer.Canceled)
                 continue;
             lock (call.Output)
                 Show(call, answer, display);
             foreach (var change in program.Count > 0 ? answer.Events : [])
-                await ExecuteAsync(call, program, answer, change).ConfigureAwait(false);
+                await ExecuteAsync(call, program, answer, change);
         }
     }
 
@@ -174,7 +174,7 @@ internal static class WatchCommand
                 ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value))),
             ];
             // A signal ends only the wait: the terminal sends its signals to the program too.
-            if (await ChildProgram.RunAsync(program, hasInput: true, variables, CancellationToken.None).WaitAsync(call.Stopping).ConfigureAwait(false) is not { } failure)
+            if (await ChildProgram.RunAsync(program, hasInput: true, variables, CancellationToken.None).WaitAsync(call.Stopping) is not { } failure)
                 return;
             Complain(call, $"command {shown} error ({failure.Message})");
         }

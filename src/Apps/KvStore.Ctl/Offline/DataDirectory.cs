@@ -34,7 +34,7 @@ internal static class DataDirectory
             }
             catch (StorageException refused) when (refused.Failure == StorageFailure.Locked && (limit == TimeSpan.Zero || Stopwatch.GetElapsedTime(started) < limit))
             {
-                await Task.Delay(LockRetryInterval, call.Stopping).ConfigureAwait(false);
+                await Task.Delay(LockRetryInterval, call.Stopping);
             }
         }
     }

@@ -30,7 +30,7 @@ internal static class FoundingFlags
         if (!cluster.TryGetValue(self, out var own))
             throw new CtlException(ExitCode.Error, $"couldn't find local name {GoText.Quote(self)} in the initial cluster configuration");
         List<string> advertised = [.. Flag.Split(flags["--initial-advertise-peer-urls"]).Select(url => PeerUrl(url, isOwn: true))];
-        if (!await SameMember.IsAtAsync([.. own.Select(GoText.ToUnicode)], [.. advertised.Select(GoText.ToUnicode)], SameMember.Patience, onUnresolved: null, stopping).ConfigureAwait(false))
+        if (!await SameMember.IsAtAsync([.. own.Select(GoText.ToUnicode)], [.. advertised.Select(GoText.ToUnicode)], SameMember.Patience, onUnresolved: null, stopping))
             CheckAdvertised(self, own, advertised);
         CheckDistinct(cluster);
         return BootstrapPlan.Found(

@@ -27,7 +27,7 @@ internal sealed class SnapshotDownload
         var download = new SnapshotDownload();
         try
         {
-            var version = await progress.WhileAsync(download.WriteAsync(client, part, stopping), download.Shown).ConfigureAwait(false);
+            var version = await progress.WhileAsync(download.WriteAsync(client, part, stopping), download.Shown);
             File.Move(part, target, overwrite: true);
             FileNames.Sync(target);
             return version;
@@ -57,12 +57,12 @@ internal sealed class SnapshotDownload
         await using var file = new FileStream(part, created);
         var version = "";
         ReadOnlyMemory<byte> before = default;
-        await foreach (var piece in client.Maintenance.SnapshotAsync(stopping).ConfigureAwait(false))
+        await foreach (var piece in client.Maintenance.SnapshotAsync(stopping))
         {
             hash.AppendData(before.Span);
             before = piece.Blob.Memory;
             version = piece.Version.Length > 0 ? piece.Version : version;
-            await file.WriteAsync(before, stopping).ConfigureAwait(false);
+            await file.WriteAsync(before, stopping);
             Volatile.Write(ref _arrived, (ulong)file.Position);
             Volatile.Write(ref _remaining, piece.RemainingBytes);
         }

@@ -20,22 +20,22 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     /// <summary>Waits for the work and shows the text as it changes.</summary>
     public async Task WhileAsync(Task work, Func<string> text)
     {
-        if (hasTerminal && !await EndsWithinAsync(work, Silence).ConfigureAwait(false))
+        if (hasTerminal && !await EndsWithinAsync(work, Silence))
         {
             do
-                await WriteAsync($"{Wiped}{text()}").ConfigureAwait(false);
-            while (!await EndsWithinAsync(work, Interval).ConfigureAwait(false));
-            await WriteAsync(Wiped).ConfigureAwait(false);
+                await WriteAsync($"{Wiped}{text()}");
+            while (!await EndsWithinAsync(work, Interval));
+            await WriteAsync(Wiped);
         }
 
-        await work.ConfigureAwait(false);
+        await work;
     }
 
     /// <summary>Waits for the work's result and shows the text as it changes.</summary>
     public async Task<T> WhileAsync<T>(Task<T> work, Func<string> text)
     {
-        await WhileAsync((Task)work, text).ConfigureAwait(false);
-        return await work.ConfigureAwait(false);
+        await WhileAsync((Task)work, text);
+        return await work;
     }
 
     /// <summary>Writes a whole line in place of the progress, which comes back below it.</summary>
@@ -51,11 +51,11 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     }
 
     private async Task<bool> EndsWithinAsync(Task work, TimeSpan limit) =>
-        await Task.WhenAny(work, Task.Delay(limit, time)).ConfigureAwait(false) == work;
+        await Task.WhenAny(work, Task.Delay(limit, time)) == work;
 
     private async Task WriteAsync(string line)
     {
-        await errors.WriteAsync(line).ConfigureAwait(false);
-        await errors.FlushAsync().ConfigureAwait(false);
+        await errors.WriteAsync(line);
+        await errors.FlushAsync();
     }
 }

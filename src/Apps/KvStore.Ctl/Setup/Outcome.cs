@@ -37,7 +37,7 @@ internal readonly record struct Outcome(bool IsChange, string Text)
     {
         try
         {
-            var (isChange, text) = await run().ConfigureAwait(false);
+            var (isChange, text) = await run();
             call.Output.Write(GoText.Of($"{(!isChange ? "unchanged" : IsDryRun(call) ? "would change" : "changed")}: {text}\n"));
         }
         catch (Exception failed) when (failed is StorageException or IOException or UnauthorizedAccessException or CryptographicException)

@@ -34,15 +34,15 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
             if (isReplica && present is { Member.IsLearner: false })
                 throw Outcome.Refusal($"{member.Name} is a voting member already; remove it first");
             if (isReplica && present?.Member.IsReadReplica != true)
-                await ChangeAsync(() => MemberCommands.SetReplicaAsync(client, new() { PeerUrls = { member.PeerUrl }, IsReadReplica = true }, call.Stopping)).ConfigureAwait(false);
+                await ChangeAsync(() => MemberCommands.SetReplicaAsync(client, new() { PeerUrls = { member.PeerUrl }, IsReadReplica = true }, call.Stopping));
             else if (present is null || (old is not null && present.Replaces != old.Member.ID))
-                await ChangeAsync(() => client.Cluster.JoinAsync(new JoinRequest { PeerUrls = { member.PeerUrl }, Replaces = old?.Member.ID ?? 0 }, call.Stopping)).ConfigureAwait(false);
+                await ChangeAsync(() => client.Cluster.JoinAsync(new JoinRequest { PeerUrls = { member.PeerUrl }, Replaces = old?.Member.ID ?? 0 }, call.Stopping));
             isToStart = present is null or { Member: { Name.Length: 0, IsLearner: true } } || record.Members.Exists(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
             record.Members.RemoveAll(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
             if (!record.HasAlready(member))
                 record.Members.Add(RecordedMember.Of(member));
             return true;
-        }).ConfigureAwait(false);
+        });
         return (_isChanged, isToStart);
     }
 
@@ -71,9 +71,9 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
                 throw Outcome.Refusal($"{next} is to replace {name}, but has not caught up; start it and run this again, or give up with \"kvctl cluster remove {next}\"");
             }
 
-            await ChangeAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping)).ConfigureAwait(false);
+            await ChangeAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping));
             return true;
-        }).ConfigureAwait(false);
+        });
         return _isChanged;
     }
 
@@ -92,14 +92,14 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
         {
             await retrying.BreakAsync(async client =>
             {
-                var seen = await client.Cluster.ProgressAsync(call.Stopping).ConfigureAwait(false);
+                var seen = await client.Cluster.ProgressAsync(call.Stopping);
                 Follow([.. seen.Members.Select(static member => member.Member)]);
-                isDone = await step(client, seen).ConfigureAwait(false);
+                isDone = await step(client, seen);
                 return seen;
-            }).ConfigureAwait(false);
+            });
             if (isDone)
                 return;
-            await Task.Delay(Pause, call.Stopping).ConfigureAwait(false);
+            await Task.Delay(Pause, call.Stopping);
         }
     }
 

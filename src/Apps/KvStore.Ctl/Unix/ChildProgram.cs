@@ -37,8 +37,8 @@ internal static class ChildProgram
         foreach (var (name, value) in variables)
             environment[name] = value;
         var child = Start(words, [.. environment.Select(variable => $"{variable.Key}={variable.Value}")], hasInput);
-        await using var forwarding = terminating.Register(() => _ = Kill(child, Terminate)).ConfigureAwait(false);
-        return await Task.Run(() => FailureOf(child), CancellationToken.None).ConfigureAwait(false);
+        await using var forwarding = terminating.Register(() => _ = Kill(child, Terminate));
+        return await Task.Run(() => FailureOf(child), CancellationToken.None);
     }
 
     /// <summary>Go's error text for a program that could not be started.</summary>

@@ -39,8 +39,8 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
             () => Follow(calls, warmUp, onMeasuring, cancellationToken), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         await schedule.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Finish();
-        await _ended.Task.ConfigureAwait(false);
-        await schedule.ConfigureAwait(false);
+        await _ended.Task;
+        await schedule;
         cancellationToken.ThrowIfCancellationRequested();
     }
 
@@ -81,8 +81,8 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         try
         {
             if (line is { } key)
-                await Join(key, done!.Task).ConfigureAwait(false);
-            await SendAsync(call, due, cancellationToken).ConfigureAwait(false);
+                await Join(key, done!.Task);
+            await SendAsync(call, due, cancellationToken);
         }
         catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
@@ -108,11 +108,11 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
     {
         var places = _places[call.Server];
         var left = WaitMax - Stopwatch.GetElapsedTime(due);
-        if (left <= TimeSpan.Zero || !await places.WaitAsync(left, cancellationToken).ConfigureAwait(false))
+        if (left <= TimeSpan.Zero || !await places.WaitAsync(left, cancellationToken))
             throw new GrpcException(StatusCode.DeadlineExceeded, "not sent, because earlier calls had not ended");
         try
         {
-            await servers[call.Server].CallAsync(call, due, cancellationToken).ConfigureAwait(false);
+            await servers[call.Server].CallAsync(call, due, cancellationToken);
         }
         finally
         {

@@ -40,7 +40,7 @@ internal sealed class EventLeases(ServerLink link)
         var lease = new EventLease(Random.Shared.NextInt64(1, long.MaxValue), Stopwatch.GetTimestamp() + ((seconds - ClockMarginSeconds) * Stopwatch.Frequency));
         _granted.Enqueue(lease.Id);
         var request = new LeaseGrantRequest { ID = lease.Id, TTL = seconds };
-        await link.CallAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, CancellationToken.None).ConfigureAwait(false);
+        await link.CallAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, CancellationToken.None);
         return lease;
     }
 
@@ -51,8 +51,7 @@ internal sealed class EventLeases(ServerLink link)
         {
             try
             {
-                await link.CallAsync("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = id }, LeaseRevokeResponse.Parser, CancellationToken.None)
-                    .ConfigureAwait(false);
+                await link.CallAsync("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = id }, LeaseRevokeResponse.Parser, CancellationToken.None);
             }
             catch (GrpcException refused) when (refused.Code == StatusCode.NotFound)
             {

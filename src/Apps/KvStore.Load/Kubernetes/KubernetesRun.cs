@@ -61,9 +61,9 @@ public sealed class KubernetesRun
     /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
     public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
     {
-        await _objects.FillAsync(cancellationToken).ConfigureAwait(false);
-        await Task.WhenAll(_servers.Select(server => server.Lister.PrepareAsync(_resources.Leases, cancellationToken))).ConfigureAwait(false);
-        var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
+        await _objects.FillAsync(cancellationToken);
+        await Task.WhenAll(_servers.Select(server => server.Lister.PrepareAsync(_resources.Leases, cancellationToken)));
+        var filled = await _servers[0].Link.RevisionAsync(_resources.Leases, cancellationToken);
         using var watching = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         foreach (var watch in Watches)
             watch.BeginAfter(filled);
@@ -71,20 +71,20 @@ public sealed class KubernetesRun
             number == 0 && _plan.RestartAfter is { } time ? server.WatchWithRestartAsync(time, watching.Token) : server.WatchAsync(watching.Token)));
         try
         {
-            await UntilWatchingAsync(cancellationToken).ConfigureAwait(false);
-            await LoadAsync(cancellationToken).ConfigureAwait(false);
+            await UntilWatchingAsync(cancellationToken);
+            await LoadAsync(cancellationToken);
             _stage = KubernetesStage.Checking;
-            await UntilLastEventsAsync(cancellationToken).ConfigureAwait(false);
+            await UntilLastEventsAsync(cancellationToken);
         }
         finally
         {
-            await watching.CancelAsync().ConfigureAwait(false);
-            await watches.ConfigureAwait(false);
+            await watching.CancelAsync();
+            await watches;
         }
 
         foreach (var resource in _resources.Watched)
             resource.Changes?.FindMissing();
-        await _objects.CheckAsync(cancellationToken).ConfigureAwait(false);
+        await _objects.CheckAsync(cancellationToken);
         return Result();
     }
 
@@ -97,13 +97,13 @@ public sealed class KubernetesRun
     }
 
     private async Task<bool> HasKeysAsync(ByteString key, ByteString end, CancellationToken cancellationToken) =>
-        (await _servers[0].Link.RangeAsync(new RangeRequest { Key = key, RangeEnd = end, CountOnly = true }, cancellationToken).ConfigureAwait(false)).Count > 0;
+        (await _servers[0].Link.RangeAsync(new RangeRequest { Key = key, RangeEnd = end, CountOnly = true }, cancellationToken)).Count > 0;
 
     private async Task UntilWatchingAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await Task.WhenAll(Watches.Select(static watch => watch.Created)).WaitAsync(ServerLink.CallLimit, cancellationToken).ConfigureAwait(false);
+            await Task.WhenAll(Watches.Select(static watch => watch.Created)).WaitAsync(ServerLink.CallLimit, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -117,7 +117,7 @@ public sealed class KubernetesRun
         _stage = KubernetesStage.Loading;
         using var dispatcher = new CallDispatcher(_servers, _tally);
         var calls = new KubernetesSchedule(_plan, _resources).Calls();
-        await dispatcher.RunAsync(calls, _plan.WarmUp, () => _plan.OnMeasuring?.Invoke(true), cancellationToken).ConfigureAwait(false);
+        await dispatcher.RunAsync(calls, _plan.WarmUp, () => _plan.OnMeasuring?.Invoke(true), cancellationToken);
         _plan.OnMeasuring?.Invoke(false);
     }
 
@@ -125,8 +125,8 @@ public sealed class KubernetesRun
     {
         try
         {
-            var revision = await server.Link.RevisionAsync(_resources.Leases, cancellationToken).ConfigureAwait(false);
-            await Task.WhenAll(server.Watches.Select(watch => watch.ReachAsync(revision, cancellationToken))).ConfigureAwait(false);
+            var revision = await server.Link.RevisionAsync(_resources.Leases, cancellationToken);
+            await Task.WhenAll(server.Watches.Select(watch => watch.ReachAsync(revision, cancellationToken)));
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {

@@ -20,7 +20,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     public async Task WriteAsync(DueCall call, long due)
     {
         var (resource, number, isDelete) = (call.Resource, call.Number, call.Kind == DueKind.Delete);
-        var lease = resource.Changes is null ? await leases.TakeAsync().ConfigureAwait(false) : default;
+        var lease = resource.Changes is null ? await leases.TakeAsync() : default;
         var change = isDelete ? ChangeId.OfDelete(number) : new ChangeId(number, resource.NextStamp());
         resource.Changes?.OnSending(change, due);
         if (isDelete)
@@ -32,7 +32,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
             var write = isDelete
                 ? new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } }
                 : PutOf(key, value.AsMemory(0, resource.ValueBytes), change.Stamp, lease);
-            if (await CommitAsync(call, key, write).ConfigureAwait(false) is not { } place)
+            if (await CommitAsync(call, key, write) is not { } place)
                 return;
             if (isDelete)
                 resource.Keys.OnDeleted(number);
@@ -71,7 +71,7 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
         var request = new TxnRequest { Compare = { compare }, Success = { write }, Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } };
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
-            var answer = await link.TxnAsync(request).ConfigureAwait(false);
+            var answer = await link.TxnAsync(request);
             if (answer.Succeeded)
             {
                 if (compare.ModRevision == WrongRevision)

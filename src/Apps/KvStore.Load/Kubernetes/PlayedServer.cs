@@ -41,7 +41,7 @@ internal sealed class PlayedServer
             DueKind.List => (Timed.List, Lister.ListAsync(resource, static _ => { }, cancellationToken)),
             _ => ((Timed?)null, CompactAsync(resource, due, cancellationToken)),
         };
-        await work.ConfigureAwait(false);
+        await work;
         if (timed is { } row)
             _tally.Record(row, due);
     }
@@ -54,10 +54,10 @@ internal sealed class PlayedServer
     {
         using var firstLife = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         firstLife.CancelAfter(restartAfter);
-        await WatchAsync(firstLife.Token).ConfigureAwait(false);
+        await WatchAsync(firstLife.Token);
         try
         {
-            await Task.WhenAll(_watches.Keys.Select(resource => Lister.ListAsync(resource, static _ => { }, cancellationToken))).ConfigureAwait(false);
+            await Task.WhenAll(_watches.Keys.Select(resource => Lister.ListAsync(resource, static _ => { }, cancellationToken)));
         }
         catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
@@ -68,29 +68,29 @@ internal sealed class PlayedServer
             _tally.Failed("list after the restart", failed);
         }
 
-        await WatchAsync(cancellationToken).ConfigureAwait(false);
+        await WatchAsync(cancellationToken);
     }
 
     private async Task ReadAsync(KubernetesResource resource, long number, CancellationToken cancellationToken)
     {
         var before = resource.Keys[number];
-        var answer = await Link.RangeAsync(new RangeRequest { Key = resource.KeyOf(number) }, cancellationToken).ConfigureAwait(false);
+        var answer = await Link.RangeAsync(new RangeRequest { Key = resource.KeyOf(number) }, cancellationToken);
         resource.Keys.CheckRead(number, before, answer.Kvs is [var pair] ? resource.VersionOf(pair.ModRevision, pair.Value.Span) : default);
     }
 
     private async Task ProgressAsync(KubernetesResource resource, CancellationToken cancellationToken)
     {
-        var revision = await Link.RevisionAsync(resource, cancellationToken).ConfigureAwait(false);
-        await _watches[resource].ReachAsync(revision, cancellationToken).ConfigureAwait(false);
+        var revision = await Link.RevisionAsync(resource, cancellationToken);
+        await _watches[resource].ReachAsync(revision, cancellationToken);
     }
 
     /// <summary>Compacts to the revision that the previous call noted. The first call has none, and is not measured.</summary>
     private async Task CompactAsync(KubernetesResource resource, long due, CancellationToken cancellationToken)
     {
-        var now = await Link.RevisionAsync(resource, cancellationToken).ConfigureAwait(false);
+        var now = await Link.RevisionAsync(resource, cancellationToken);
         if (Interlocked.Exchange(ref _revisionToCompact, now) is not (> 0 and var earlier))
             return;
-        await Link.CompactAsync(earlier, cancellationToken).ConfigureAwait(false);
+        await Link.CompactAsync(earlier, cancellationToken);
         _tally.Record(Timed.Compaction, due);
     }
 }

@@ -28,7 +28,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         var repeated = _options with { Timeout = ServerLink.CallLimit, Repeat = RepeatRule.IfUnavailable };
         try
         {
-            await plan.ListChannels[link.Member].UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken).ConfigureAwait(false);
+            await plan.ListChannels[link.Member].UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken);
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {
@@ -43,8 +43,8 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         var request = new RangeRequest { Key = resource.Prefix, RangeEnd = resource.End };
         try
         {
-            if (_usesPages || !await TryStreamAsync(plan.ListChannels[member], request, onPair, cancellationToken).ConfigureAwait(false))
-                await PagesAsync(plan.ListChannels[member], request, onPair, cancellationToken).ConfigureAwait(false);
+            if (_usesPages || !await TryStreamAsync(plan.ListChannels[member], request, onPair, cancellationToken))
+                await PagesAsync(plan.ListChannels[member], request, onPair, cancellationToken);
         }
         catch (GrpcException failed)
         {
@@ -61,7 +61,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         await stream.CompleteAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
-            while (await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
+            while (await stream.MoveNextAsync(cancellationToken))
                 Read(EncodedFields.BytesOf(stream.Current.Span, RangeStreamResponse.RangeResponseFieldNumber), onPair);
             return true;
         }
@@ -78,7 +78,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         while (true)
         {
             var (revision, next) = await channel
-                .UnaryAsync(RangeWorkload.Path, request.ToByteArray(), page => Read(page.Span, onPair), _options, cancellationToken).ConfigureAwait(false);
+                .UnaryAsync(RangeWorkload.Path, request.ToByteArray(), page => Read(page.Span, onPair), _options, cancellationToken);
             if (next is null)
                 return;
             request.Key = next;

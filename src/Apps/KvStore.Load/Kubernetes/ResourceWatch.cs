@@ -38,7 +38,7 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
             var member = link.Member;
             try
             {
-                await FollowAsync(plan.Channels[member], cancellationToken).ConfigureAwait(false);
+                await FollowAsync(plan.Channels[member], cancellationToken);
             }
             catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
             {
@@ -101,11 +101,11 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
             Key = resource.Prefix, RangeEnd = resource.End, StartRevision = _changes.Reached(server) + 1, PrevKv = true, ProgressNotify = true,
         };
         using var stream = channel.OpenStream(WatchRun.Path, plan.Options, cancellationToken);
-        await SendAsync(stream, new WatchRequest { CreateRequest = create }.ToByteArray()).ConfigureAwait(false);
+        await SendAsync(stream, new WatchRequest { CreateRequest = create }.ToByteArray());
         try
         {
             // The stream ends with the token. A token for each read would cost more than the read itself.
-            while (await stream.MoveNextAsync(CancellationToken.None).ConfigureAwait(false))
+            while (await stream.MoveNextAsync(CancellationToken.None))
             {
                 if (!TryReadEvents(stream.Current.Span))
                     OnNotice(WatchResponse.Parser.ParseFrom(stream.Current.Span), stream);

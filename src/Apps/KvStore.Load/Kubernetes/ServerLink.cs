@@ -24,7 +24,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
 
     /// <summary>The store's revision, by a linearizable read of a key that does not exist.</summary>
     public async Task<long> RevisionAsync(KubernetesResource resource, CancellationToken cancellationToken) =>
-        (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken).ConfigureAwait(false)).Header.Revision;
+        (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
 
     /// <summary>It cannot be cancelled, because a write that was given up could take effect after the clean-up.</summary>
     public Task<TxnResponse> TxnAsync(TxnRequest request) => CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
@@ -33,7 +33,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
     {
         try
         {
-            await CallAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = revision }, CompactionResponse.Parser, cancellationToken).ConfigureAwait(false);
+            await CallAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = revision }, CompactionResponse.Parser, cancellationToken);
         }
         catch (GrpcException refused) when (refused.Status.Message.EndsWith("required revision has been compacted", StringComparison.Ordinal))
         {
@@ -48,7 +48,7 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         var member = Member;
         try
         {
-            return await plan.Channels[member].UnaryAsync(path, request, parser, _limited, cancellationToken).ConfigureAwait(false);
+            return await plan.Channels[member].UnaryAsync(path, request, parser, _limited, cancellationToken);
         }
         catch (GrpcException failed)
         {

@@ -41,7 +41,7 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
         {
             try
             {
-                await CheckAsync(servers[index % servers.Count], resource, cancellationToken).ConfigureAwait(false);
+                await CheckAsync(servers[index % servers.Count], resource, cancellationToken);
             }
             catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
             {
@@ -56,16 +56,16 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
     {
         var link = servers[0].Link;
         foreach (var server in servers)
-            await AtAnyMemberAsync(server.Link, server.Leases.RevokeAllAsync).ConfigureAwait(false);
+            await AtAnyMemberAsync(server.Link, server.Leases.RevokeAllAsync);
         foreach (var resource in resources.Watched)
         {
             for (var keys = KeysPerDelete; keys < resource.Stored; keys += KeysPerDelete)
-                await DeleteAsync(link, resource.Prefix, resource.KeyAfter((double)keys / resource.Stored)).ConfigureAwait(false);
+                await DeleteAsync(link, resource.Prefix, resource.KeyAfter((double)keys / resource.Stored));
         }
 
-        await DeleteAsync(link, ByteString.CopyFromUtf8(plan.Prefix), KeySpace.EndOf(plan.Prefix)).ConfigureAwait(false);
+        await DeleteAsync(link, ByteString.CopyFromUtf8(plan.Prefix), KeySpace.EndOf(plan.Prefix));
         if (compacts)
-            await link.CompactAsync(await link.RevisionAsync(resources.Leases, CancellationToken.None).ConfigureAwait(false), CancellationToken.None).ConfigureAwait(false);
+            await link.CompactAsync(await link.RevisionAsync(resources.Leases, CancellationToken.None), CancellationToken.None);
     }
 
     /// <summary>The events come last. They look as if they had been written during the last hour, so their leases end one after the other.</summary>
@@ -86,7 +86,7 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
     private async ValueTask FillAsync(PlayedServer server, Portion portion, CancellationToken cancellationToken)
     {
         var resource = portion.Resource;
-        var lease = portion.LeaseSeconds > 0 ? await server.Leases.GrantAsync(portion.LeaseSeconds).ConfigureAwait(false) : default;
+        var lease = portion.LeaseSeconds > 0 ? await server.Leases.GrantAsync(portion.LeaseSeconds) : default;
         var batchKeys = Math.Min(BatchKeysMax, BatchBytesMax / resource.ValueBytes);
         using var values = MemoryPool<byte>.Shared.Rent(BatchBytesMax);
         var stamps = new long[batchKeys];
@@ -101,7 +101,7 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
                 request.Success.Add(ObjectWriter.PutOf(resource.KeyOf(first + i), values.Memory.Slice(i * resource.ValueBytes, resource.ValueBytes), stamps[i], lease));
             }
 
-            var answer = await server.Link.TxnAsync(request).ConfigureAwait(false);
+            var answer = await server.Link.TxnAsync(request);
             for (var i = 0; i < count; i++)
                 resource.Keys.OnPut(first + i, new ObjectVersion(answer.Header.Revision, stamps[i]), lease.Expires);
             Interlocked.Add(ref _written, count);
@@ -124,7 +124,7 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
             resource.Keys.CheckAndAdopt(number, resource.VersionOf(pair.ModRevision, pair.Value));
         }
 
-        await server.Lister.ListAsync(resource, OnPair, cancellationToken).ConfigureAwait(false);
+        await server.Lister.ListAsync(resource, OnPair, cancellationToken);
         for (var number = 0; number < listed.Length; number++)
         {
             if (!listed[number])
@@ -143,7 +143,7 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
             var member = link.Member;
             try
             {
-                await work().ConfigureAwait(false);
+                await work();
                 return;
             }
             catch (GrpcException) when (link.Member != member && attempt < link.Members)

@@ -46,7 +46,7 @@ internal sealed class Registry : IDisposable
             return;
         var request = new AuthenticateRequest { Name = _settings.User, Password = _settings.Password };
         var plain = new CallOptions { Timeout = _settings.RequestTimeout };
-        var answer = await _channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, plain, stop).ConfigureAwait(false);
+        var answer = await _channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, plain, stop);
         var headers = new Metadata();
         headers.Add("token", answer.Token);
         _options = plain with { Headers = headers };
@@ -55,7 +55,7 @@ internal sealed class Registry : IDisposable
     /// <summary>Null if the key does not exist.</summary>
     public async Task<string?> ReadSizeAsync(CancellationToken stop)
     {
-        var answer = await RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(_folder + "_config/size") }, stop).ConfigureAwait(false);
+        var answer = await RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(_folder + "_config/size") }, stop);
         return answer.Kvs.Count == 0 ? null : answer.Kvs[0].Value.ToStringUtf8();
     }
 
@@ -65,7 +65,7 @@ internal sealed class Registry : IDisposable
         var prefix = _folder + "members/";
         // The prefix ends with '/', and '0' is the next character, so this is the range of all keys with the prefix.
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix[..^1] + "0") };
-        var answer = await RangeAsync(request, stop).ConfigureAwait(false);
+        var answer = await RangeAsync(request, stop);
         return
         [
             .. answer.Kvs.OrderBy(entry => entry.CreateRevision)
@@ -77,7 +77,7 @@ internal sealed class Registry : IDisposable
     public async Task RegisterAsync(MemberId self, string member, CancellationToken stop)
     {
         var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{_folder}members/{self}"), Value = ByteString.CopyFromUtf8(member) };
-        await _channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser, _options, stop).ConfigureAwait(false);
+        await _channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser, _options, stop);
     }
 
     public void Dispose() => _channel.Dispose();

@@ -25,33 +25,33 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
         var self = MemberIdentity.OfFounder(own, discovery.Token);
         var text = string.Join(',', own.Select(url => $"{options.Name}={url}"));
         using var registry = new Registry(discovery);
-        await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop).ConfigureAwait(false);
+        await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop);
         await RetryAsync("register member itself", registry, async () =>
         {
-            await registry.RegisterAsync(self, text, stop).ConfigureAwait(false);
+            await registry.RegisterAsync(self, text, stop);
             return true;
-        }, stop).ConfigureAwait(false);
+        }, stop);
         logger.Info("registered this member at the discovery service", ("discovery-token", discovery.Token), ("member-id", self.ToString()), ("member", text));
 
         for (var known = 0; ;)
         {
-            var (size, members) = await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop).ConfigureAwait(false);
+            var (size, members) = await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop);
             if (members.Count >= size)
                 return Parse(members.Take(size), options.Name);
             if (members.Count != known)
                 logger.Info("waiting for peers from discovery service", ("cluster-size", size), ("found-peers", members.Count));
             known = members.Count;
-            await Task.Delay(_askAfter, time, stop).ConfigureAwait(false);
+            await Task.Delay(_askAfter, time, stop);
         }
     }
 
     private static async Task<(int Size, IReadOnlyList<string> Members)> LookAsync(Registry registry, MemberId self, CancellationToken stop)
     {
-        var text = await registry.ReadSizeAsync(stop).ConfigureAwait(false) ?? throw Failure("discovery: size key not found");
+        var text = await registry.ReadSizeAsync(stop) ?? throw Failure("discovery: size key not found");
         // TOB-014: the size may be any text.
         if (!int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var size) || size <= 0)
             throw Failure("discovery: size key is bad");
-        var members = await registry.ReadMembersAsync(stop).ConfigureAwait(false);
+        var members = await registry.ReadMembersAsync(stop);
         var place = members.TakeWhile(member => member.Id != self.ToString()).Count();
         return place < size ? (size, [.. members.Select(member => member.Member)]) : throw Failure("discovery: cluster is full");
     }
@@ -63,15 +63,15 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
             try
             {
                 if (failures > 1 || step == "cluster status check")
-                    await registry.LogInAsync(stop).ConfigureAwait(false);
-                return await attempt().ConfigureAwait(false);
+                    await registry.LogInAsync(stop);
+                return await attempt();
             }
             catch (GrpcException exception)
             {
                 stop.ThrowIfCancellationRequested();
                 var pause = TimeSpan.FromSeconds(1 << Math.Min(failures, DoublingsMax));
                 logger.Warn("retry connecting to discovery service", ("reason", step), ("backoff", pause), ("error", exception.Message));
-                await Task.Delay(pause, time, stop).ConfigureAwait(false);
+                await Task.Delay(pause, time, stop);
             }
         }
     }

@@ -32,7 +32,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         {
             try
             {
-                return await LookAsync(options, domain, stop).ConfigureAwait(false);
+                return await LookAsync(options, domain, stop);
             }
             catch (IOException unanswered)
             {
@@ -41,7 +41,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
                     throw new StartException($"--discovery-srv: {domain.Name} has no SRV records of members: {unanswered.Message}", unanswered);
                 pause = pause < left ? pause : left;
                 logger.Warn("failed to resolve during SRV discovery", ("domain", domain.Name), ("error", unanswered.Message), ("backoff", pause));
-                await Task.Delay(pause, time, stop).ConfigureAwait(false);
+                await Task.Delay(pause, time, stop);
             }
         }
     }
@@ -52,7 +52,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         var own = new HashSet<string>(StringComparer.Ordinal);
         foreach (var endpoint in options.AdvertisePeer.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url)))
         {
-            foreach (var address in await AddressesAsync(endpoint.Host, stop).ConfigureAwait(false))
+            foreach (var address in await AddressesAsync(endpoint.Host, stop))
                 own.Add(Key(endpoint.Scheme, address, endpoint.Port));
         }
 
@@ -63,8 +63,8 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         {
             try
             {
-                foreach (var record in await lookup.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop).ConfigureAwait(false))
-                    await AddAsync(cluster, own, scheme, record, options.Name, stop).ConfigureAwait(false);
+                foreach (var record in await lookup.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop))
+                    await AddAsync(cluster, own, scheme, record, options.Name, stop);
             }
             // Records of one of the two services are enough.
             catch (IOException unanswered)
@@ -95,7 +95,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
             return;
         }
 
-        var addresses = await AddressesAsync(record.Target, stop).ConfigureAwait(false);
+        var addresses = await AddressesAsync(record.Target, stop);
         var isOwn = addresses.Any(address => own.Contains(Key(scheme, address, record.Port)));
         var key = isOwn ? name : string.Create(CultureInfo.InvariantCulture, $"{record.Target}:{record.Port}");
         if (!cluster.TryGetValue(key, out var urls))
@@ -111,7 +111,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
             return [literal];
         try
         {
-            return await Dns.GetHostAddressesAsync(host, stop).ConfigureAwait(false);
+            return await Dns.GetHostAddressesAsync(host, stop);
         }
         catch (Exception failure) when (failure is SocketException or ArgumentException)
         {

@@ -90,8 +90,8 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
                 OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
             };
             using var timer = new PeriodicTimer(_lookAfter);
-            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
-                await keys.RefreshAsync(stopping).ConfigureAwait(false);
+            while (await timer.WaitForNextTickAsync(stopping))
+                await keys.RefreshAsync(stopping);
         }
         catch (OperationCanceledException)
         {

@@ -31,25 +31,25 @@ internal static class Bootstrap
         if (hasLog && (isDiscovered || !options.InitialCluster.ContainsKey(options.Name)))
             return BootstrapPlan.Restart;
         if (!hasLog && !isDiscovered)
-            await CheckOwnUrlsAsync(options, logger, stop).ConfigureAwait(false);
+            await CheckOwnUrlsAsync(options, logger, stop);
         if (options.Discovery is { } discovery)
         {
-            options = options with { InitialCluster = await new RegistryDiscovery(logger, TimeProvider.System).JoinAsync(options, discovery, stop).ConfigureAwait(false) };
+            options = options with { InitialCluster = await new RegistryDiscovery(logger, TimeProvider.System).JoinAsync(options, discovery, stop) };
         }
         else if (options.DiscoveryDomain is { } domain)
         {
             var names = new SrvDiscovery(DnsServiceLookup.OfThisMachine(), logger, TimeProvider.System);
-            options = options with { InitialCluster = await names.FindAsync(options, domain, stop).ConfigureAwait(false) };
+            options = options with { InitialCluster = await names.FindAsync(options, domain, stop) };
         }
 
         var founding = BootstrapPlan.Found([.. options.InitialCluster.Select(entry => (entry.Key, entry.Value))], options.InitialClusterToken, options.Name);
         if (options.JoinsExistingCluster)
-            return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop).ConfigureAwait(false);
+            return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop);
         if (!hasLog)
         {
             await Task.WhenAll(
                 EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop),
-                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)).ConfigureAwait(false);
+                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop));
         }
 
         return founding;
@@ -59,7 +59,7 @@ internal static class Bootstrap
     private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
     {
         var own = options.InitialCluster[options.Name];
-        if (OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference && !await IsAtAsync(own, options.AdvertisePeer, logger, stop).ConfigureAwait(false))
+        if (OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference && !await IsAtAsync(own, options.AdvertisePeer, logger, stop))
             throw new StartException(difference);
     }
 
@@ -74,7 +74,7 @@ internal static class Bootstrap
     {
         var answers = await Task.WhenAll(options.InitialCluster
             .Where(entry => entry.Key != options.Name)
-            .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, FounderPatience, stop))).ConfigureAwait(false);
+            .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, FounderPatience, stop)));
         foreach (var answer in answers)
         {
             if (answer is not null && answer.Members.Any(member => member.ID == self.Value && member.ClientURLs.Count > 0))
@@ -88,18 +88,18 @@ internal static class Bootstrap
         var until = TimeProvider.System.GetTimestamp() + (long)(JoinPatience.TotalSeconds * TimeProvider.System.TimestampFrequency);
         while (true)
         {
-            var answer = await ClusterInquiry.AskAsync(others, tls, JoinPatience, stop).ConfigureAwait(false);
+            var answer = await ClusterInquiry.AskAsync(others, tls, JoinPatience, stop);
             var isOver = TimeProvider.System.GetTimestamp() >= until;
             // The answer may be from a member that has not yet applied the addition of this one. Then ask again.
             if (answer is not null && (isOver || answer.Members.Count == options.InitialCluster.Count))
-                return await JoinAsync(options, answer, logger, stop).ConfigureAwait(false);
+                return await JoinAsync(options, answer, logger, stop);
             if (isOver)
             {
-                await EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop).ConfigureAwait(false);
+                await EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop);
                 throw new StartException($"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}");
             }
 
-            await Task.Delay(JoinPause, stop).ConfigureAwait(false);
+            await Task.Delay(JoinPause, stop);
         }
     }
 
@@ -116,7 +116,7 @@ internal static class Bootstrap
         foreach (var member in cluster.Members)
         {
             var urls = member.PeerURLs.Order(StringComparer.Ordinal).ToArray();
-            if (await NameOfAsync(options, urls, logger, stop).ConfigureAwait(false) is not { } name)
+            if (await NameOfAsync(options, urls, logger, stop) is not { } name)
                 throw new StartException($"error validating peerURLs: unmatched member while checking PeerURLs: {string.Join(',', urls)} is not in --initial-cluster");
             if (name == options.Name)
                 self = new MemberId(member.ID);
@@ -141,7 +141,7 @@ internal static class Bootstrap
             return name;
         foreach (var (other, given) in options.InitialCluster)
         {
-            if (await IsAtAsync(urls, given, logger, stop).ConfigureAwait(false))
+            if (await IsAtAsync(urls, given, logger, stop))
                 return other;
         }
 

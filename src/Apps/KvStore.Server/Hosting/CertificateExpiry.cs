@@ -32,7 +32,7 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     /// <summary>Reads the files that have changed. For files that hang, the last certificates stay.</summary>
     public async Task RefreshAsync() => _read = await Task.WhenAll(files.Select(static async file =>
-        (file.Path, await file.Source.CurrentAsync(CancellationToken.None).ConfigureAwait(false)))).ConfigureAwait(false);
+        (file.Path, await file.Source.CurrentAsync(CancellationToken.None))));
 
     public void WriteTo(PrometheusText text)
     {
@@ -51,7 +51,7 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     private async Task LogAgainAsync()
     {
-        await RefreshAsync().ConfigureAwait(false);
+        await RefreshAsync();
         Log();
     }
 

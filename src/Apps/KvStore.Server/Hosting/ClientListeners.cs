@@ -89,12 +89,12 @@ internal sealed class ClientListeners : IAsyncDisposable
         if (_options.ListenClientHttp.Count > 0)
         {
             // With separate ports, this one serves only gRPC. As in etcd, an HTTP request closes the connection.
-            await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(HangUp)).ConfigureAwait(false);
-            await ListenAsync(_options.ListenClientHttp, HttpUrls, pipeline => pipeline.Run(plain)).ConfigureAwait(false);
+            await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(HangUp));
+            await ListenAsync(_options.ListenClientHttp, HttpUrls, pipeline => pipeline.Run(plain));
         }
         else
         {
-            await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(plain)).ConfigureAwait(false);
+            await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(plain));
         }
     }
 
@@ -103,18 +103,18 @@ internal sealed class ClientListeners : IAsyncDisposable
         using var isOver = new CancellationTokenSource();
         var stopped = Task.WhenAll(_open.Select(listener => listener.StopAsync(isOver.Token)));
         // The listeners accept no new connections from here on.
-        await Task.WhenAny(stopped, UntilSnapshotsAreSentAsync()).ConfigureAwait(false);
+        await Task.WhenAny(stopped, UntilSnapshotsAreSentAsync());
         isOver.CancelAfter(Listeners.StopTime);
-        await stopped.ConfigureAwait(false);
+        await stopped;
         foreach (var listener in _open)
-            await listener.DisposeAsync().ConfigureAwait(false);
+            await listener.DisposeAsync();
     }
 
     private async Task UntilSnapshotsAreSentAsync()
     {
         using var poll = new PeriodicTimer(SnapshotPoll);
         while (_middleware.HasFiniteStreams)
-            await poll.WaitForNextTickAsync().ConfigureAwait(false);
+            await poll.WaitForNextTickAsync();
     }
 
     /// <summary>Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).</summary>
@@ -125,7 +125,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         var role = flag == MetricsUrls ? "metrics" : "client";
         _open.Add(await Listeners.StartAsync(
             _sockets, endpoints, flag, limits, _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger), _logger, pipeline,
-            role == "metrics" ? _descriptors.Metrics : _descriptors.Clients).ConfigureAwait(false));
+            role == "metrics" ? _descriptors.Metrics : _descriptors.Clients));
     }
 
     private static bool ShowsKeys(RpcMethod method) =>

@@ -26,7 +26,7 @@ internal static class ClusterInquiry
             return null;
         try
         {
-            var answer = await PeerNetwork.AskAsync(urls, Method, default, tls, timeout, stop).ConfigureAwait(false);
+            var answer = await PeerNetwork.AskAsync(urls, Method, default, tls, timeout, stop);
             return MemberListResponse.Parser.ParseFrom(answer.Span);
         }
         catch (Exception exception) when (exception is GrpcException or InvalidProtocolBufferException)

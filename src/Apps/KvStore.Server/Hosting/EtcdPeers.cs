@@ -14,7 +14,7 @@ internal static class EtcdPeers
     public static async Task RefuseAsync(ServerOptions options, TlsClientOptions? tls, TimeSpan timeout, CancellationToken stop)
     {
         var urls = options.InitialCluster.Where(entry => entry.Key != options.Name).SelectMany(entry => entry.Value).ToList();
-        var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop))).ConfigureAwait(false);
+        var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop)));
         if (Array.IndexOf(answers, true) is >= 0 and var found)
         {
             throw new StartException(
@@ -29,7 +29,7 @@ internal static class EtcdPeers
         try
         {
             using var channel = new GrpcChannel([EndpointName.OfMember(url)], new GrpcChannelOptions { Tls = tls, ConnectTimeout = timeout });
-            using var members = JsonDocument.Parse(await channel.GetTextAsync("/members", new CallOptions { Timeout = timeout }, stop).ConfigureAwait(false));
+            using var members = JsonDocument.Parse(await channel.GetTextAsync("/members", new CallOptions { Timeout = timeout }, stop));
             return members.RootElement.ValueKind == JsonValueKind.Array;
         }
         catch (Exception other) when (other is GrpcException or JsonException)

@@ -120,7 +120,7 @@ internal sealed class HistoryGate : IPeerGate
         // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had voted.
         while (answer.IsOK && SaveUpTo(needed) is { } saving)
         {
-            if (!await saving.WaitAsync(cancellationToken).ConfigureAwait(false))
+            if (!await saving.WaitAsync(cancellationToken))
                 return new GrpcStatus(StatusCode.Unavailable, $"cannot write {_file.Path}");
         }
 

@@ -114,12 +114,12 @@ internal sealed class KvServer : IAsyncDisposable
         var server = new KvServer(options, logger, ending);
         try
         {
-            await server.StartAsync(wasRepaired, stop).ConfigureAwait(false);
+            await server.StartAsync(wasRepaired, stop);
             return server;
         }
         catch
         {
-            await server.DisposeAsync().ConfigureAwait(false);
+            await server.DisposeAsync();
             throw;
         }
     }
@@ -129,25 +129,25 @@ internal sealed class KvServer : IAsyncDisposable
     {
         var started = Stopwatch.GetTimestamp();
         if (_node is { } node && _services is not null)
-            await HandOverAsync(node).ConfigureAwait(false);
+            await HandOverAsync(node);
         _calls.EndProlonged();
-        await _stopping.CancelAsync().ConfigureAwait(false);
-        await _serving.ConfigureAwait(false);
-        await _probes.DisposeAsync().ConfigureAwait(false);
+        await _stopping.CancelAsync();
+        await _serving;
+        await _probes.DisposeAsync();
         if (_clientListeners is not null)
-            await _clientListeners.DisposeAsync().ConfigureAwait(false);
+            await _clientListeners.DisposeAsync();
         if (_peerListener is not null)
         {
-            await _peerListener.StopAsync().ConfigureAwait(false);
-            await _peerListener.DisposeAsync().ConfigureAwait(false);
+            await _peerListener.StopAsync();
+            await _peerListener.DisposeAsync();
         }
 
         _sockets.Dispose();
         _ticks?.Dispose();
         if (_expiryChecks is not null)
-            await _expiryChecks.DisposeAsync().ConfigureAwait(false);
+            await _expiryChecks.DisposeAsync();
         if (_network is not null)
-            await _network.DisposeAsync().ConfigureAwait(false);
+            await _network.DisposeAsync();
         _lanes.Dispose();
         _archive?.Dispose();
         _audit?.Dispose();
@@ -192,9 +192,9 @@ internal sealed class KvServer : IAsyncDisposable
         if (_options.QuotaBytes < 0)
             _logger.Info("disabled backend quota", ("quota-size-bytes", _options.QuotaBytes));
         if (_takeover is not null)
-            await ConvertAsync(_takeover, stop).ConfigureAwait(false);
+            await ConvertAsync(_takeover, stop);
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, Store, _memory.Entries, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _archive?.Feed, _metrics, OnReadFailed, _clock, _takeover, stop).ConfigureAwait(false);
+        _node = await NodeSetup.StartAsync(_options, Store, _memory.Entries, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _archive?.Feed, _metrics, OnReadFailed, _clock, _takeover, stop);
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
         _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
@@ -220,16 +220,16 @@ internal sealed class KvServer : IAsyncDisposable
         var isUncompared = TakeoverFiles.IsUncompared(new OsFileSystem(), NodeSetup.AsGiven(_options));
 
         _network.RefuseStreamsOf(IsDismissed);
-        await ListenForPeersAsync(_network).ConfigureAwait(false);
+        await ListenForPeersAsync(_network);
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
         _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _memory, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
-        await _clientListeners.ShowMetricsAsync(_probes).ConfigureAwait(false);
+        await _clientListeners.ShowMetricsAsync(_probes);
         var maintenance = new PeriodicMaintenance(_node, _services, _apiOptions, _options.Maintenance, _logger);
         // The initial check would stop a member that the comparison is about to repair.
         if (!isUncompared)
-            await maintenance.CheckAsync(stop).ConfigureAwait(false);
+            await maintenance.CheckAsync(stop);
         maintenance.Start(_stopping.Token);
         _auth.Start(_stopping.Token);
         _ = new MemoryTrimmer(_descriptors.Clients, _memory, _logger).RunAsync(_stopping.Token);
@@ -243,9 +243,9 @@ internal sealed class KvServer : IAsyncDisposable
     {
         try
         {
-            await _serving.ConfigureAwait(false);
+            await _serving;
             stopping.ThrowIfCancellationRequested();
-            var (isSound, repair) = await comparison.RunAsync(wasRepaired, stopping).ConfigureAwait(false);
+            var (isSound, repair) = await comparison.RunAsync(wasRepaired, stopping);
             if (isSound)
                 TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync), NodeSetup.AsGiven(_options));
             Takeover.RecommendFinish(_options, _logger);
@@ -261,9 +261,9 @@ internal sealed class KvServer : IAsyncDisposable
 
     private async Task ConvertAsync(Takeover takeover, CancellationToken stop)
     {
-        await _probes.StartAsync().ConfigureAwait(false);
+        await _probes.StartAsync();
         var stores = new RocksOrderedStoreProvider(Store);
-        await _probes.DuringAsync(takeover.ConvertAsync(stores, stop)).ConfigureAwait(false);
+        await _probes.DuringAsync(takeover.ConvertAsync(stores, stop));
         _ = takeover.ReleaseRemovedFilesAsync(_stopping.Token);
     }
 
@@ -340,7 +340,7 @@ internal sealed class KvServer : IAsyncDisposable
         var middleware = network.MiddlewareOptions(new GrpcMiddlewareOptions { Stopping = _stopping.Token, OnUnhandledException = LogUnhandled });
         _peerListener = await Listeners.StartAsync(
             _sockets, _options.ListenPeer, PeerUrls, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(_options, _options.PeerTls, "peer", _logger), _logger,
-            pipeline => pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, _stopping.Token)), _descriptors.Peers, isForPeers: true).ConfigureAwait(false);
+            pipeline => pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, _stopping.Token)), _descriptors.Peers, isForPeers: true);
     }
 
     /// <summary>
@@ -355,15 +355,14 @@ internal sealed class KvServer : IAsyncDisposable
             var ready = readiness.WaitAsync(_stopping.Token);
             // A restored member normally waits for the others to start. So does one that was just converted, while etcd serves the clients.
             bool MayBeStranded() => _takeover is null && (node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted));
-            await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System)
-                .ConfigureAwait(false);
+            await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System);
             var isStranded = !ready.IsCompleted;
             if (isStranded)
                 ForeignDirectory.Refuse(node.Status, _options.Name, _options.AdvertisePeer);
-            await listeners.LetClientsInAsync().ConfigureAwait(false);
+            await listeners.LetClientsInAsync();
             if (isStranded)
                 _logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
-            await ready.ConfigureAwait(false);
+            await ready;
         }
         catch (OperationCanceledException)
         {
@@ -418,7 +417,7 @@ internal sealed class KvServer : IAsyncDisposable
     {
         try
         {
-            await _noMember.Task.WaitAsync(_stopping.Token).ConfigureAwait(false);
+            await _noMember.Task.WaitAsync(_stopping.Token);
             if (_gate!.OwnFault is { } fault)
             {
                 // MemberProcess logs it.
@@ -428,10 +427,10 @@ internal sealed class KvServer : IAsyncDisposable
 
             if (node.Status.Quarantine is null)
             {
-                await WhileOthersNeedItAsync(node).ConfigureAwait(false);
+                await WhileOthersNeedItAsync(node);
                 // The exit code is 0, because a restart would not help.
                 _logger.Warn("the member has been permanently removed from the cluster; you can delete its data directory", ("data-dir", _options.DataDirectory));
-                await Task.Delay(RemovedGrace, _stopping.Token).ConfigureAwait(false);
+                await Task.Delay(RemovedGrace, _stopping.Token);
                 _ending.TrySetResult(0);
                 return;
             }
@@ -452,7 +451,7 @@ internal sealed class KvServer : IAsyncDisposable
         using var poll = new PeriodicTimer(LeavingPoll);
         var since = Stopwatch.GetTimestamp();
         while (node.Status.IsLeaving && Stopwatch.GetElapsedTime(since) < LeavingMax)
-            await poll.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false);
+            await poll.WaitForNextTickAsync(_stopping.Token);
     }
 
     private async Task HandOverAsync(KvNode node)
@@ -462,7 +461,7 @@ internal sealed class KvServer : IAsyncDisposable
         if (!node.TryAsk(id, NodeRequest.Stop))
             return;
         var limit = Task.Delay(TimeSpan.FromSeconds(1.5));
-        if (await Task.WhenAny(handedOver, limit).ConfigureAwait(false) == limit)
+        if (await Task.WhenAny(handedOver, limit) == limit)
             _logger.Warn("could not transfer the leadership in time");
     }
 

@@ -68,7 +68,7 @@ internal static class Listeners
         pipeline(application);
         try
         {
-            await application.StartAsync().ConfigureAwait(false);
+            await application.StartAsync();
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {

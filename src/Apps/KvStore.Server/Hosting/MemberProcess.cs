@@ -36,7 +36,7 @@ internal static class MemberProcess
         using var asked = stop.Asked.Register(() => ending.TrySetResult(0));
         try
         {
-            var code = await ServeAsync(options, logger, ending, stop).ConfigureAwait(false);
+            var code = await ServeAsync(options, logger, ending, stop);
             logger.Info("stopped");
             return code;
         }
@@ -110,16 +110,16 @@ internal static class MemberProcess
         KvServer? server = null;
         try
         {
-            server = await KvServer.StartAsync(options, logger, ending, wasRepaired: false, stop.Asked).ConfigureAwait(false);
-            if (await Task.WhenAny(ending.Task, server.Repair).ConfigureAwait(false) == server.Repair)
+            server = await KvServer.StartAsync(options, logger, ending, wasRepaired: false, stop.Asked);
+            if (await Task.WhenAny(ending.Task, server.Repair) == server.Repair)
             {
                 (var differing, server) = (server, null);
-                await differing.DisposeAsync().ConfigureAwait(false);
-                NodeSetup.ReplaceStore(options, await differing.Repair.ConfigureAwait(false), logger);
-                server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked).ConfigureAwait(false);
+                await differing.DisposeAsync();
+                NodeSetup.ReplaceStore(options, await differing.Repair, logger);
+                server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked);
             }
 
-            return await ending.Task.ConfigureAwait(false);
+            return await ending.Task;
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {
@@ -131,7 +131,7 @@ internal static class MemberProcess
             // Also without a signal: a member that was removed must end, too.
             stop.Limit();
             if (server is not null)
-                await server.DisposeAsync().ConfigureAwait(false);
+                await server.DisposeAsync();
         }
     }
 

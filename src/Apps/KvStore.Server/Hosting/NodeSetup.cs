@@ -52,7 +52,7 @@ internal static class NodeSetup
             ForcesNewCluster = IsForced(options, logger),
         };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
-        return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop).ConfigureAwait(false));
+        return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop));
     }
 
     /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>

@@ -58,7 +58,7 @@ internal sealed class ServerPeerCalls(PeerNetwork network) : IPeerCalls
     }
 
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await network.CallAsync(to, method, request, timeout, cancellationToken).ConfigureAwait(false);
+        await network.CallAsync(to, method, request, timeout, cancellationToken);
 
     public TimeSpan? ConnectedFor(MemberId member) => network.ConnectedFor(member);
 

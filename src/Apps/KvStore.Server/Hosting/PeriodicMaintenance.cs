@@ -16,7 +16,7 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
         if (!settings.ChecksAtStart)
             return;
         logger.Info("starting initial corruption check", ("member-id", node.Status.Self.ToString()));
-        if (await _check.CheckSelfAsync(stopping).ConfigureAwait(false) is { } difference)
+        if (await _check.CheckSelfAsync(stopping) is { } difference)
             throw new StartException($"{node.Status.Self} found data inconsistency with peers: {difference}");
         logger.Info("initial corruption checking passed; no corruption", ("member-id", node.Status.Self.ToString()));
     }

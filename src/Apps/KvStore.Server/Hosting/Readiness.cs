@@ -18,8 +18,8 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     public async Task WaitAsync(CancellationToken stopping)
     {
         using var poll = new PeriodicTimer(_poll);
-        while (status() is not { IsPublished: true, HasLeader: true } || (await read().AsTask().WaitAsync(stopping).ConfigureAwait(false)).Error is not null)
-            await poll.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+        while (status() is not { IsPublished: true, HasLeader: true } || (await read().AsTask().WaitAsync(stopping)).Error is not null)
+            await poll.WaitForNextTickAsync(stopping);
     }
 
     /// <summary>
@@ -34,7 +34,7 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     {
         using var poll = new PeriodicTimer(patience / 10, time);
         var since = time.GetTimestamp();
-        while (await Task.WhenAny(ready, poll.WaitForNextTickAsync().AsTask()).ConfigureAwait(false) != ready)
+        while (await Task.WhenAny(ready, poll.WaitForNextTickAsync().AsTask()) != ready)
         {
             var now = status();
             if (now.HasLeader)
@@ -43,6 +43,6 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
                 return;
         }
 
-        await ready.ConfigureAwait(false);
+        await ready;
     }
 }

@@ -17,7 +17,7 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
     public async Task StartAsync()
     {
         if (options.ListenMetrics.Count > 0)
-            _metrics = await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true).ConfigureAwait(false);
+            _metrics = await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true);
     }
 
     /// <summary>From now on the member answers on --listen-metrics-urls. A new listener would refuse probes for a moment.</summary>
@@ -37,20 +37,20 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
         WebApplication? clients = null;
         try
         {
-            if (await Task.WhenAny(conversion, Task.Delay(LongConversion)).ConfigureAwait(false) != conversion)
-                clients = await ListenAsync(urls, flag, speaksHttp2: false).ConfigureAwait(false);
+            if (await Task.WhenAny(conversion, Task.Delay(LongConversion)) != conversion)
+                clients = await ListenAsync(urls, flag, speaksHttp2: false);
         }
         finally
         {
             // Also if the port could not be opened: the caller must not release etcd's locks while the conversion runs.
             await conversion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await StopAsync(clients).ConfigureAwait(false);
+            await StopAsync(clients);
         }
 
-        await conversion.ConfigureAwait(false);
+        await conversion;
     }
 
-    public async ValueTask DisposeAsync() => await StopAsync(Interlocked.Exchange(ref _metrics, null)).ConfigureAwait(false);
+    public async ValueTask DisposeAsync() => await StopAsync(Interlocked.Exchange(ref _metrics, null));
 
     private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2) => Listeners.StartAsync(
         sockets, urls, flag, ClientListeners.Limits(options, ClientListeners.MetricsUrls) with { SpeaksHttp2 = speaksHttp2 },
@@ -62,8 +62,8 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
         if (listener is null)
             return;
         using var limit = new CancellationTokenSource(Listeners.StopTime);
-        await listener.StopAsync(limit.Token).ConfigureAwait(false);
-        await listener.DisposeAsync().ConfigureAwait(false);
+        await listener.StopAsync(limit.Token);
+        await listener.DisposeAsync();
     }
 
     private static Task AnswerAsync(HttpContext http)

@@ -97,7 +97,7 @@ internal sealed class Takeover : IDisposable
         try
         {
             while (!_isTaken || EtcdRemains.Exist(_files, _etcd))
-                await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+                await timer.WaitForNextTickAsync(stopping);
             Dispose();
         }
         catch (Exception ended) when (ended is OperationCanceledException or StorageException)

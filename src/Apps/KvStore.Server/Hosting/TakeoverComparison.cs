@@ -55,11 +55,11 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             return (true, null);
         }
 
-        await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping).ConfigureAwait(false);
+        await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping);
         for (var (attempt, differences) = (1, 0); ; attempt++)
         {
             var (self, mark) = (node.Status.Self, attempt == 1 ? node.Applied.Marks.LastOrDefault()?.Id : null);
-            var verdict = await comparison.CompareStateAsync(mark ?? 0, countsCopies: false, stopping).ConfigureAwait(false);
+            var verdict = await comparison.CompareStateAsync(mark ?? 0, countsCopies: false, stopping);
             if (verdict?.Majority?.Contains(self) == true)
             {
                 // The passwords are aligned only when all members take part.
@@ -72,20 +72,20 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             }
             else if (verdict is { Groups.Count: > 1, Majority: var majority })
             {
-                var difference = await comparison.FindAsync(verdict, self, stopping).ConfigureAwait(false);
+                var difference = await comparison.FindAsync(verdict, self, stopping);
                 logger.Warn("members have different states after the takeover",
                     ("states", string.Join("; ", verdict.Groups.Select(static group => string.Join(',', group)))), ("copies", string.Join(',', verdict.Copies)),
                     ("difference", difference.ToString()));
-                if (majority is not null && !wasRepaired && await FetchAsync(majority[attempt % majority.Length], stopping).ConfigureAwait(false) is { } repair)
+                if (majority is not null && !wasRepaired && await FetchAsync(majority[attempt % majority.Length], stopping) is { } repair)
                     return (false, repair);
                 var isFinal = ++differences >= AttemptsMax || (majority is null ? verdict.HasAllVoters : wasRepaired);
-                if (isFinal && await RaiseAsync(majority is null ? MemberId.None : self, difference).ConfigureAwait(false))
+                if (isFinal && await RaiseAsync(majority is null ? MemberId.None : self, difference))
                     return (false, null);
             }
 
             // An upgrade may take long, and each attempt reads the whole store.
             do
-                await Task.Delay(Math.Min(attempt, AttemptsMax) * Pause, stopping).ConfigureAwait(false);
+                await Task.Delay(Math.Min(attempt, AttemptsMax) * Pause, stopping);
             while (IsStopped && comparison.HasOlderMember);
         }
     }
@@ -98,7 +98,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             return null;
         try
         {
-            await network.CallAsync(source, SendMethod, default, Patience, stopping).ConfigureAwait(false);
+            await network.CallAsync(source, SendMethod, default, Patience, stopping);
         }
         catch (GrpcException)
         {
@@ -109,7 +109,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
         var asked = TimeProvider.System.GetTimestamp();
         // A transfer that stalls fails by itself.
         while (repair.Stage == RepairStage.Receiving || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < Patience))
-            await poll.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+            await poll.WaitForNextTickAsync(stopping);
         if (repair.Stage == RepairStage.Received)
             return repair;
         node.TryAsk(RequestId.None, new NodeRequest.ExpectStore(null));
@@ -118,7 +118,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
 
     private async Task<bool> RaiseAsync(MemberId corrupt, Difference difference)
     {
-        if (!await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
+        if (!await comparison.SetAlarmAsync(corrupt, isRaised: true))
             return false;
         logger.Fail(null, corrupt.IsNone
             ? "members have different data and no majority agrees; raised the CORRUPT alarm"

@@ -31,7 +31,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         try
         {
             using var timer = new PeriodicTimer(_lookAfter);
-            while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(stopping))
             {
                 if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
                 {

@@ -91,7 +91,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <param name="status">The node's status.</param>
     public async Task<string> WriteAsync(EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
     {
-        await Task.WhenAll(services.Metrics.RefreshAsync(), _disks.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        await Task.WhenAll(services.Metrics.RefreshAsync(), _disks.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask);
         return _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
     }
 

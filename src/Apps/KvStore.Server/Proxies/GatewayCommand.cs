@@ -28,7 +28,7 @@ internal sealed class GatewayCommand : IProxyCommand
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop)
     {
         var caFile = VerifiesEndpoints ? _line.FileOf(TrustedCaFile) : null;
-        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, caFile, logger, stop).ConfigureAwait(false);
+        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, caFile, logger, stop);
         if (targets.Find(static target => target.Endpoint.SocketPath is not null) is { } unix)
             throw new StartException($"the endpoint {unix.Endpoint.Text} is a unix socket; give a host and a port");
         var gateway = new TcpGateway(new TcpGatewayOptions
@@ -43,7 +43,7 @@ internal sealed class GatewayCommand : IProxyCommand
         using var listener = Listen(_addresses.Listen, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));
         logger.Info("ready to proxy client requests", ("address", listener.LocalEndPoint!.ToString()), ("endpoints", string.Join(',', targets.Select(static target => target.Endpoint.Text))));
         onReady();
-        await gateway.RunAsync(listener, stop).ConfigureAwait(false);
+        await gateway.RunAsync(listener, stop);
     }
 
     private static Socket Listen(IPEndPoint address, AnyAddress anyAddress)

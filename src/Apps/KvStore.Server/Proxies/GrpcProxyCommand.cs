@@ -33,12 +33,12 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     public ServerOptions Hosting { get; }
 
     public async Task RunAsync(ILogger logger, Action onReady, CancellationToken stop) =>
-        await ServeAsync(await PrepareAsync(logger, stop).ConfigureAwait(false), logger, onReady, stop).ConfigureAwait(false);
+        await ServeAsync(await PrepareAsync(logger, stop), logger, onReady, stop);
 
     /// <summary>Finds the endpoints and reads the certificates.</summary>
     public async Task<GrpcProxyOptions> PrepareAsync(ILogger logger, CancellationToken stop)
     {
-        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(CaCert), logger, stop).ConfigureAwait(false);
+        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(CaCert), logger, stop);
         try
         {
             SelfSignedCertificates.Prepare(Hosting, logger, TimeProvider.System);
@@ -66,12 +66,12 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         {
             open.Add(await Listeners.StartAsync(
                 sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(options), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
-                pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync), descriptors.Clients).ConfigureAwait(false));
+                pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync), descriptors.Clients));
             if (Hosting.ListenMetrics.Count > 0)
             {
                 open.Add(await Listeners.StartAsync(
                     sockets, Hosting.ListenMetrics, MetricsAddr.Name, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger), logger,
-                    pipeline => pipeline.Run(pages.AnswerAsync), descriptors.Metrics).ConfigureAwait(false));
+                    pipeline => pipeline.Run(pages.AnswerAsync), descriptors.Metrics));
             }
 
             proxy.Start();
@@ -83,10 +83,10 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         {
             using var late = new CancellationTokenSource(options.StopTime + options.CloseTime);
             await EndCallsAsync(proxy, calls, late.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await Task.WhenAll(open.Select(listener => listener.StopAsync(late.Token))).ConfigureAwait(false);
+            await Task.WhenAll(open.Select(listener => listener.StopAsync(late.Token)));
             foreach (var listener in open)
-                await listener.DisposeAsync().ConfigureAwait(false);
-            await proxy.DisposeAsync().ConfigureAwait(false);
+                await listener.DisposeAsync();
+            await proxy.DisposeAsync();
         }
     }
 
@@ -98,7 +98,7 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         while (hadCalls)
         {
             hadCalls = calls.CallsInFlight > 0;
-            await Task.Delay(_stopPoll, late).ConfigureAwait(false);
+            await Task.Delay(_stopPoll, late);
         }
     }
 

@@ -61,7 +61,7 @@ internal sealed class ProxyAddresses
     public async Task<List<ProxyTarget>> FindTargetsAsync(Func<DnsServiceLookup> names, string? caFile, ILogger logger, CancellationToken stop)
     {
         var trusted = ReadCertificates(new TlsFiles(null, null, caFile, null));
-        var targets = UsesDns ? await DiscoverAsync(names(), trusted, logger, stop).ConfigureAwait(false) : _given;
+        var targets = UsesDns ? await DiscoverAsync(names(), trusted, logger, stop) : _given;
         if (targets.Count == 0 && _line.IsSet(_flags.Endpoints))
             targets = _given;
         if (targets.Find(target => IsOwn(target.Endpoint)) is { } own)
@@ -109,10 +109,10 @@ internal sealed class ProxyAddresses
         {
             try
             {
-                foreach (var record in await names.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop).ConfigureAwait(false))
+                foreach (var record in await names.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop))
                 {
                     var endpoint = EndpointName.OfMember(string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"));
-                    var problem = endpoint.Problem ?? (_line.Get(_flags.InsecureDiscovery) ? null : await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop).ConfigureAwait(false));
+                    var problem = endpoint.Problem ?? (_line.Get(_flags.InsecureDiscovery) ? null : await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop));
                     if (problem is null)
                         targets.Add(new ProxyTarget(endpoint, record.Priority, record.Weight));
                     else
@@ -140,7 +140,7 @@ internal sealed class ProxyAddresses
         try
         {
             using var connection = new TcpClient();
-            await connection.ConnectAsync(endpoint.Host, endpoint.Port, ending.Token).ConfigureAwait(false);
+            await connection.ConnectAsync(endpoint.Host, endpoint.Port, ending.Token);
             using var tls = new SslStream(connection.GetStream());
             await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
             {
@@ -149,7 +149,7 @@ internal sealed class ProxyAddresses
                 CertificateChainPolicy = HandshakePolicy.Create(),
                 RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
                     certificate is X509Certificate2 leaf && (refusal = CertificateCheck.Verify(leaf, chain, trusted, CertificateRole.Server, domain)) is null,
-            }, ending.Token).ConfigureAwait(false);
+            }, ending.Token);
             return null;
         }
         catch (Exception failure) when (failure is SocketException or IOException or AuthenticationException or ArgumentException or OperationCanceledException)

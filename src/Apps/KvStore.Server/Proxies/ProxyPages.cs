@@ -19,12 +19,12 @@ internal sealed class ProxyPages(GrpcProxy proxy)
             not ("/health" or "/proxy/health" or "/metrics" or "/proxy/metrics") => (StatusCodes.Status404NotFound, Text, "404 page not found\n"),
             _ when !HttpMethods.IsGet(http.Request.Method) => (StatusCodes.Status405MethodNotAllowed, Text, "Method Not Allowed\n"),
             "/proxy/metrics" => (StatusCodes.Status200OK, Metrics, OwnMetrics()),
-            "/metrics" => await proxy.Monitoring.ReadMemberMetricsAsync(http.RequestAborted).ConfigureAwait(false) is { } page
+            "/metrics" => await proxy.Monitoring.ReadMemberMetricsAsync(http.RequestAborted) is { } page
                 ? (StatusCodes.Status200OK, Metrics, page)
                 : (StatusCodes.Status500InternalServerError, Text, "no member can be reached\n"),
-            _ => Health(await proxy.Monitoring.FindProblemAsync(http.RequestAborted).ConfigureAwait(false)),
+            _ => Health(await proxy.Monitoring.FindProblemAsync(http.RequestAborted)),
         };
-        await http.Response.WriteAsync(body, http.RequestAborted).ConfigureAwait(false);
+        await http.Response.WriteAsync(body, http.RequestAborted);
     }
 
     private static (int Status, string Type, string Body) Health(string? problem) => (

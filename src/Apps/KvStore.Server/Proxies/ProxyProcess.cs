@@ -33,7 +33,7 @@ internal static class ProxyProcess
 
         try
         {
-            await command.RunAsync(logger, SystemdNotification.Ready, stop.Asked).ConfigureAwait(false);
+            await command.RunAsync(logger, SystemdNotification.Ready, stop.Asked);
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {

@@ -18,6 +18,6 @@ internal static class ArchiveGetCommand
             var pairs = ArchivedKeys.Read(replay, key => isPrefix ? key.StartsWith(wanted.Span) : key.SequenceEqual(wanted.Span)).Values.ToList();
             pairs.Sort(static (left, right) => ArchivedKeys.Compare(left.Key, right.Key));
             return new RangeResponse { Header = new ResponseHeader { Revision = replay.Reached.Revision.Value }, Kvs = { pairs }, Count = pairs.Count };
-        }).ConfigureAwait(false));
+        }));
     }
 }

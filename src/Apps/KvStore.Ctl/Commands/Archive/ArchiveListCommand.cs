@@ -9,8 +9,7 @@ internal static class ArchiveListCommand
     public static async Task RunAsync(Invocation call)
     {
         var isJson = OpenedArchive.WantsJson(call);
-        var histories = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history))))
-            .ConfigureAwait(false);
+        var histories = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history))));
         histories = [.. histories.OrderBy(static history => history.Spans.LastOrDefault()?.End.Time)];
         foreach (var hole in histories.SelectMany(static history => history.Holes))
             call.Errors.Write(WarningLine.Of("an object is missing, so the moments from there to the next base cannot be restored", "object", hole));

@@ -31,12 +31,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         else
         {
             var target = new RestoreTarget(call);
-            var plan = await FoundingFlags.PlanAsync(target, call.Stopping).ConfigureAwait(false);
+            var plan = await FoundingFlags.PlanAsync(target, call.Stopping);
             if (target.Replaces)
             {
                 var replacement = new DataReplacement(call, target.Directories);
-                await Outcome.ReportAsync(call, () => OpenedArchive.WithAsync(call, 1, archive => new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)))
-                    .ConfigureAwait(false);
+                await Outcome.ReportAsync(call, () => OpenedArchive.WithAsync(call, 1, archive => new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)));
                 return;
             }
 
@@ -48,7 +47,7 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         {
             var command = new ArchiveRestoreCommand(call, archive, bump);
             return (restore(command), command.SameFlags());
-        }).ConfigureAwait(false);
+        });
         call.Errors.Write(done + "\n");
         if (flags.IsGiven("--to-snapshot"))
             return;

@@ -35,13 +35,13 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         {
             var replay = RevertSource.Find(call, archive);
             return (ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)), replay.Reached, replay.IsAfterEnd);
-        }).ConfigureAwait(false);
+        });
         var plan = new RevertPlan(call.Client, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"), call.Stopping)
         {
             KeepsCurrentValues = command._display is not null,
             Excluded = excluded,
         };
-        var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () => "comparing with the cluster").ConfigureAwait(false);
+        var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () => "comparing with the cluster");
         // What differs may have been written before the time, and exist nowhere but in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
@@ -59,8 +59,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             command.OnDone(step);
         var writes = steps.FindAll(static step => step.Writes);
         if (!isDry)
-            await command.WriteAsync(writes, at).ConfigureAwait(false);
-        await call.Output.FlushAsync().ConfigureAwait(false);
+            await command.WriteAsync(writes, at);
+        await call.Output.FlushAsync();
         command.Summarize(at, isDry);
         command.ThrowIfKeysAreLeft(writes.Count, at);
     }
@@ -72,8 +72,7 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         try
         {
             var writing = writer.WriteAsync(steps);
-            await (call.Environment.PrintsToTerminal ? writing : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_done.Count - before, steps.Count)))
-                .ConfigureAwait(false);
+            await (call.Environment.PrintsToTerminal ? writing : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_done.Count - before, steps.Count)));
         }
         catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
         {

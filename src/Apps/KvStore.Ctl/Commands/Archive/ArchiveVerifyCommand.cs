@@ -14,7 +14,7 @@ internal static class ArchiveVerifyCommand
             var reader = archive.ReaderOf(history);
             archive.ShowProgress(reader, reader.StoredBytes);
             return (Name: ArchiveNames.Folder(history), reader.StoredBytes, Found: ArchiveVerification.Of(reader), Gaps: ArchiveSpans.Of(reader).Count - 1);
-        })).ConfigureAwait(false);
+        }));
         foreach (var (name, bytes, found, gaps) in results)
         {
             foreach (var stranger in found.Strangers)

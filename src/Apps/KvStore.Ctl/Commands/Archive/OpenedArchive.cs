@@ -63,7 +63,7 @@ internal sealed class OpenedArchive : IDisposable
         try
         {
             var working = Task.Factory.StartNew(() => work(archive), call.Stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-            return await (showsProgress ? call.Progress.WhileAsync(working, () => archive._progress()) : working).ConfigureAwait(false);
+            return await (showsProgress ? call.Progress.WhileAsync(working, () => archive._progress()) : working);
         }
         catch (Exception failed) when (failed is ArchiveException or StorageException)
         {

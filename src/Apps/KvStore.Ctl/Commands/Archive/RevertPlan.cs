@@ -37,7 +37,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         foreach (var prefix in prefixes)
         {
             var hasKeys = then.Keys.Any(key => key.Span.StartsWith(prefix.Span));
-            await foreach (var now in ReadAsync(prefix).ConfigureAwait(false))
+            await foreach (var now in ReadAsync(prefix))
             {
                 hasKeys = true;
                 if (IsExcluded(now.Key))
@@ -45,8 +45,8 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
                 var value = KeepsCurrentValues ? now.Value : null;
                 if (!then.Remove(now.Key, out var old))
                     steps.Add(new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision) { Now = value });
-                else if (old.Value != now.Value || (old.Lease != now.Lease && await IsAliveAsync(old.Lease).ConfigureAwait(false)))
-                    steps.Add(await PutAsync(RevertAction.Change, old, now.ModRevision).ConfigureAwait(false) with { Now = value });
+                else if (old.Value != now.Value || (old.Lease != now.Lease && await IsAliveAsync(old.Lease)))
+                    steps.Add(await PutAsync(RevertAction.Change, old, now.ModRevision) with { Now = value });
             }
 
             if (!hasKeys)
@@ -54,7 +54,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         }
 
         foreach (var old in then.Values.Where(old => !IsExcluded(old.Key)))
-            steps.Add(await PutAsync(RevertAction.Create, old, seenRevision: 0).ConfigureAwait(false));
+            steps.Add(await PutAsync(RevertAction.Create, old, seenRevision: 0));
         then.Clear();
         return
         [
@@ -73,7 +73,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
 
     private async Task<RevertStep> PutAsync(RevertAction action, KeyValue old, long seenRevision)
     {
-        var isLeaseGone = !await IsAliveAsync(old.Lease).ConfigureAwait(false);
+        var isLeaseGone = !await IsAliveAsync(old.Lease);
         return new RevertStep(isLeaseGone && !putsWithoutLease ? RevertAction.Skip : action, old.Key, seenRevision) { Then = old, IsLeaseGone = isLeaseGone };
     }
 
@@ -84,7 +84,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
             return true;
         if (_leasesAlive.TryGetValue(lease, out var isAlive))
             return isAlive;
-        var answer = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, stopping).ConfigureAwait(false);
+        var answer = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease }, stopping);
         return _leasesAlive[lease] = answer.TTL >= 0;
     }
 
@@ -99,7 +99,7 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         };
         while (true)
         {
-            var page = await client.Kv.RangeAsync(request, stopping).ConfigureAwait(false);
+            var page = await client.Kv.RangeAsync(request, stopping);
             foreach (var pair in page.Kvs)
                 yield return pair;
             if (!page.More)

@@ -37,7 +37,7 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
                 .TakeWhile((step, place) => (bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0)) <= TxnBytesMax || place == 0).ToList();
             next += batch.Count;
             while (batch.Count > 0)
-                batch = await TryWriteAsync(batch).ConfigureAwait(false);
+                batch = await TryWriteAsync(batch);
         }
     }
 
@@ -47,7 +47,7 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
         Current = batch[0];
         try
         {
-            var answer = await SendAsync(batch).ConfigureAwait(false);
+            var answer = await SendAsync(batch);
             if (!answer.Succeeded)
                 return WithoutChanged(batch, answer);
             batch.ForEach(onDone);
@@ -55,7 +55,7 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
         catch (GrpcException refused) when (batch.Count > 1 && (IsTooLarge(refused) || IsTooFast(refused) || refused.Status.Message == EtcdErrors.TooManyOps.Text))
         {
             _keysMax = batch.Count / 2;
-            await WriteAsync(batch).ConfigureAwait(false);
+            await WriteAsync(batch);
         }
         catch (GrpcException refused) when (IsTooLarge(refused))
         {
@@ -64,7 +64,7 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && batch.Count > 1)
         {
             // The error does not say which lease.
-            await WriteAsync(batch[..(batch.Count / 2)]).ConfigureAwait(false);
+            await WriteAsync(batch[..(batch.Count / 2)]);
             return batch[(batch.Count / 2)..];
         }
         catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && !batch[0].IsLeaseGone)
@@ -84,11 +84,11 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
         {
             try
             {
-                return await client.Kv.TxnAsync(TxnOf(batch), stopping).ConfigureAwait(false);
+                return await client.Kv.TxnAsync(TxnOf(batch), stopping);
             }
             catch (GrpcException refused) when (IsTooFast(refused) && (batch.Count == 1 || waits < WaitsBeforeHalving))
             {
-                await Task.Delay(RatePause, stopping).ConfigureAwait(false);
+                await Task.Delay(RatePause, stopping);
             }
         }
     }

@@ -52,10 +52,10 @@ internal static class BenchCommands
         var output = BenchOutput.Of(call);
         var keys = hasKeys ? BenchFlags.KeySpaceOf(call) : new KeySpace();
         var conns = (int)BenchFlags.Within(call, "conns", 1, 100_000);
-        using var connections = await BenchConnections.OpenAsync(call, conns).ConfigureAwait(false);
+        using var connections = await BenchConnections.OpenAsync(call, conns);
         var plan = PlanOf(call, connections.Channels);
         var run = new LoadRun(workload(call, keys, connections.Options, plan), plan);
-        output.Show(await output.WhileAsync(run.Tally, run.RunAsync(call.Stopping)).ConfigureAwait(false));
+        output.Show(await output.WhileAsync(run.Tally, run.RunAsync(call.Stopping)));
     }
 
     internal static LoadPlan PlanOf(Invocation call, IReadOnlyList<GrpcChannel> channels) => new()

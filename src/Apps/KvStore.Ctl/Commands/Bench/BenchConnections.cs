@@ -39,7 +39,7 @@ internal sealed class BenchConnections : IDisposable
         {
             var answer = await connections.Channels[0].UnaryAsync(
                 "/etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = user, Password = password }, AuthenticateResponse.Parser,
-                cancellationToken: call.Stopping).ConfigureAwait(false);
+                cancellationToken: call.Stopping);
             var headers = new Metadata();
             headers.Add("token", answer.Token);
             connections.Options = connections.Options with { Headers = headers };

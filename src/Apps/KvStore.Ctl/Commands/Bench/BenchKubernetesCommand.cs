@@ -37,16 +37,16 @@ internal static class BenchKubernetesCommand
         var isJson = BenchOutput.IsJson(call);
         var plan = PlanOf(call);
         var count = Math.Max(KubernetesModel.ApiServers, call.ClientOptions.Endpoints.Count);
-        using var calling = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
-        using var listing = await BenchConnections.OpenAsync(call, count).ConfigureAwait(false);
+        using var calling = await BenchConnections.OpenAsync(call, count);
+        using var listing = await BenchConnections.OpenAsync(call, count);
         var run = new KubernetesRun(plan with { Channels = calling.Channels, ListChannels = listing.Channels, Options = calling.Options });
-        await RefuseSeveralClustersAsync(call, run).ConfigureAwait(false);
-        await RefuseKeysAsync(call, run).ConfigureAwait(false);
+        await RefuseSeveralClustersAsync(call, run);
+        await RefuseKeysAsync(call, run);
         KubernetesResult result;
         bool isClean;
         try
         {
-            result = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressOf(run)).ConfigureAwait(false);
+            result = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressOf(run));
         }
         catch (GrpcException full) when (full.Status.Message == EtcdErrors.NoSpace.Text)
         {
@@ -55,7 +55,7 @@ internal static class BenchKubernetesCommand
         }
         finally
         {
-            isClean = await TryCleanUpAsync(call, run).ConfigureAwait(false);
+            isClean = await TryCleanUpAsync(call, run);
         }
 
         call.Output.Write(isJson ? JsonSerializer.Serialize(result, BenchJson.Default.KubernetesResult) + "\n" : TextOf(result));
@@ -97,19 +97,19 @@ internal static class BenchKubernetesCommand
 
     private static async Task RefuseSeveralClustersAsync(Invocation call, KubernetesRun run)
     {
-        if (await run.ClusterIdsAsync(call.Stopping).ConfigureAwait(false) is [var one, var other, ..])
+        if (await run.ClusterIdsAsync(call.Stopping) is [var one, var other, ..])
             throw new CtlException(ExitCode.InvalidInput, Invariant($"the endpoints belong to different clusters, {one:x} and {other:x}; give the members of one cluster"));
     }
 
     private static async Task RefuseKeysAsync(Invocation call, KubernetesRun run)
     {
-        if (await run.PrefixHasKeysAsync(call.Stopping).ConfigureAwait(false))
+        if (await run.PrefixHasKeysAsync(call.Stopping))
         {
             throw new CtlException(
                 ExitCode.InvalidInput, $"prefix {GoText.Quote(PrefixOf(call))} has keys, which the run would delete; choose another --key-prefix, or {DeleteAdvice(call)}");
         }
 
-        if (!AllowsOtherKeys(call) && await run.ClusterHasKeysAsync(call.Stopping).ConfigureAwait(false))
+        if (!AllowsOtherKeys(call) && await run.ClusterHasKeysAsync(call.Stopping))
             throw new CtlException(ExitCode.InvalidInput, "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys");
     }
 
@@ -118,7 +118,7 @@ internal static class BenchKubernetesCommand
     {
         try
         {
-            await call.Progress.WhileAsync(run.CleanUpAsync(compacts: !AllowsOtherKeys(call)), () => ProgressOf(run)).ConfigureAwait(false);
+            await call.Progress.WhileAsync(run.CleanUpAsync(compacts: !AllowsOtherKeys(call)), () => ProgressOf(run));
             return true;
         }
         catch (GrpcException failed)

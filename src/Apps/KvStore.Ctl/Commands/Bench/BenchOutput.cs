@@ -40,7 +40,7 @@ internal sealed class BenchOutput
     {
         var started = Stopwatch.GetTimestamp();
         return await _call.Progress
-            .WhileAsync(run, () => $"{tally.Total:n0} done, {tally.Total / Stopwatch.GetElapsedTime(started).TotalSeconds:n0}/s").ConfigureAwait(false);
+            .WhileAsync(run, () => $"{tally.Total:n0} done, {tally.Total / Stopwatch.GetElapsedTime(started).TotalSeconds:n0}/s");
     }
 
     public void Show(LoadResult result)

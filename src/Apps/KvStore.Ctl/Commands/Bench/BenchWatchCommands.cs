@@ -35,9 +35,9 @@ internal static class BenchWatchCommands
         var keys = BenchFlags.KeySpaceOf(call);
         if (keys.Prefix.Length == 0)
             throw new CtlException(ExitCode.BadArguments, "--key-prefix must not be empty, because all keys with it are watched");
-        using var watching = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "watch-conns", 1, 100_000)).ConfigureAwait(false);
-        using var stuck = await BenchConnections.OpenAsync(call, watching.Channels.Count, WatchPlan.StuckOptions).ConfigureAwait(false);
-        using var writing = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "conns", 1, 100_000)).ConfigureAwait(false);
+        using var watching = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "watch-conns", 1, 100_000));
+        using var stuck = await BenchConnections.OpenAsync(call, watching.Channels.Count, WatchPlan.StuckOptions);
+        using var writing = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "conns", 1, 100_000));
         var watchers = (int)BenchFlags.Within(call, "watchers", 1, 10_000_000);
         var plan = new WatchPlan
         {
@@ -49,7 +49,7 @@ internal static class BenchWatchCommands
             StuckChannels = stuck.Channels,
         };
         var run = new WatchRun(plan, BenchCommands.PlanOf(call, writing.Channels), keys, writing.Options);
-        output.Show(await output.WhileAsync(run.Events, run.RunAsync(call.Stopping)).ConfigureAwait(false));
+        output.Show(await output.WhileAsync(run.Events, run.RunAsync(call.Stopping)));
     }
 
     private static string Text(int number) => number.ToString(System.Globalization.CultureInfo.InvariantCulture);

@@ -32,23 +32,23 @@ internal static class CheckCommands
         const int ValueBytes = 1024;
         var keys = new CheckKeys(GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")), KeyBytes, ValueBytes);
         using var cluster = new CheckedCluster(call, load.Clients);
-        await cluster.MustBeEmptyAsync(keys, $"'kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}'").ConfigureAwait(false);
+        await cluster.MustBeEmptyAsync(keys, $"'kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}'");
         var puts = new CheckPuts(cluster.Clients, keys);
         var run = new LoadRun(puts, puts.Plan(call.Environment.Time) with { RatePerSecond = load.PutsPerSecond, Pace = Pace.SharedTurns, Duration = load.Duration });
         var expected = (long)(load.PutsPerSecond * load.Duration.TotalSeconds);
         LoadResult found;
         try
         {
-            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, expected)).ConfigureAwait(false);
+            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, expected));
             call.Stopping.ThrowIfCancellationRequested();
         }
         finally
         {
-            await CleanUpAsync(call, cluster, keys).ConfigureAwait(false);
+            await CleanUpAsync(call, cluster, keys);
         }
 
         if (call.Line.GetValue<bool>("--auto-defrag"))
-            await cluster.DefragmentAsync().ConfigureAwait(false);
+            await cluster.DefragmentAsync();
         var (lines, passed) = PerfVerdict.Of(found, load.PutsPerSecond);
         call.Output.Write(string.Concat(lines.Select(line => line + "\n")));
         if (!passed)
@@ -59,8 +59,8 @@ internal static class CheckCommands
     {
         var keys = new CheckKeys(GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")), DatascaleLoad.PairBytes / 2, DatascaleLoad.PairBytes / 2);
         using var cluster = new CheckedCluster(call, load.Clients);
-        await cluster.MustBeEmptyAsync(keys, $"kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}").ConfigureAwait(false);
-        var before = await MemoryAsync(call, cluster, "before").ConfigureAwait(false);
+        await cluster.MustBeEmptyAsync(keys, $"kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}");
+        var before = await MemoryAsync(call, cluster, "before");
         call.Output.Write(string.Create(
             CultureInfo.InvariantCulture,
             $"Start data scale check for work load [{load.Pairs} key-value pairs, {DatascaleLoad.PairBytes} bytes per key-value, {load.Clients} concurrent clients].\n"));
@@ -70,17 +70,17 @@ internal static class CheckCommands
         double after;
         try
         {
-            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, load.Pairs)).ConfigureAwait(false);
+            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, load.Pairs));
             call.Stopping.ThrowIfCancellationRequested();
-            after = await MemoryAsync(call, cluster, "after").ConfigureAwait(false);
+            after = await MemoryAsync(call, cluster, "after");
         }
         finally
         {
-            await CleanUpAsync(call, cluster, keys).ConfigureAwait(false);
+            await CleanUpAsync(call, cluster, keys);
         }
 
         if (call.Line.GetValue<bool>("--auto-defrag"))
-            await cluster.DefragmentAsync().ConfigureAwait(false);
+            await cluster.DefragmentAsync();
         if (found.Failures.Count > 0)
         {
             call.Output.Write(string.Concat(PerfVerdict.ErrorsOf(found).Select(line => line + "\n")));
@@ -92,7 +92,7 @@ internal static class CheckCommands
 
     private static async Task<double> MemoryAsync(Invocation call, CheckedCluster cluster, string when)
     {
-        if (await cluster.ResidentBytesAsync().ConfigureAwait(false) is > 0 and var bytes)
+        if (await cluster.ResidentBytesAsync() is > 0 and var bytes)
             return bytes;
         call.Output.Write($"FAIL: Could not read process_resident_memory_bytes {when} the put operations.\n");
         throw new CtlException(ExitCode.Error, "");
@@ -103,9 +103,9 @@ internal static class CheckCommands
     {
         try
         {
-            var revision = await cluster.DeleteAsync(keys).ConfigureAwait(false);
+            var revision = await cluster.DeleteAsync(keys);
             if (call.Line.GetValue<bool>("--auto-compact") && !call.Stopping.IsCancellationRequested)
-                await cluster.CompactAsync(revision).ConfigureAwait(false);
+                await cluster.CompactAsync(revision);
         }
         catch (GrpcException failed)
         {

@@ -28,7 +28,7 @@ internal sealed class CheckPuts(IReadOnlyList<KvClient> clients, CheckKeys keys)
     private sealed class Client(KvClient client, CheckKeys keys) : ILoadClient
     {
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken) =>
-            (await client.Kv.PutAsync(new PutRequest { Key = keys.Next(), Value = keys.Value }, cancellationToken).ConfigureAwait(false)).CalculateSize();
+            (await client.Kv.PutAsync(new PutRequest { Key = keys.Next(), Value = keys.Value }, cancellationToken)).CalculateSize();
 
         public void Dispose()
         {

@@ -27,7 +27,7 @@ internal sealed class CheckedCluster : IDisposable
     public async Task MustBeEmptyAsync(CheckKeys keys, string advice)
     {
         var range = KeyRange.Prefix(keys.Prefix.ToByteArray());
-        var found = await _clients[0].Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, Limit = 1 }, _call.Stopping).ConfigureAwait(false);
+        var found = await _clients[0].Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, Limit = 1 }, _call.Stopping);
         if (found.Kvs.Count > 0)
             throw new CtlException(ExitCode.InvalidInput, $"prefix {GoText.Quote(GoText.OfBytes(keys.Prefix))} has keys. Delete with {advice} first");
     }
@@ -36,14 +36,14 @@ internal sealed class CheckedCluster : IDisposable
     public async Task<long> DeleteAsync(CheckKeys keys)
     {
         var range = KeyRange.Prefix(keys.Prefix.ToByteArray());
-        var answer = await _cleaner.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End }, CancellationToken.None).ConfigureAwait(false);
+        var answer = await _cleaner.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End }, CancellationToken.None);
         return answer.Header.Revision;
     }
 
     public async Task CompactAsync(long revision)
     {
         _call.Output.Write($"Compacting with revision {revision}\n");
-        await _cleaner.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, _call.Stopping).ConfigureAwait(false);
+        await _cleaner.Kv.CompactAsync(new CompactionRequest { Revision = revision, Physical = true }, _call.Stopping);
         _call.Output.Write($"Compacted with revision {revision}\n");
     }
 
@@ -53,7 +53,7 @@ internal sealed class CheckedCluster : IDisposable
         {
             _call.Output.Write($"Defragmenting {GoText.Quote(endpoint)}\n");
             using var member = _call.ClientOf(GoText.ToUnicode(endpoint));
-            await member.Maintenance.DefragmentAsync(_call.Stopping).ConfigureAwait(false);
+            await member.Maintenance.DefragmentAsync(_call.Stopping);
             _call.Output.Write($"Defragmented {GoText.Quote(endpoint)}\n");
         }
     }
@@ -65,7 +65,7 @@ internal sealed class CheckedCluster : IDisposable
         using var member = _call.ClientOf(GoText.ToUnicode(_call.Endpoints[0]));
         try
         {
-            var page = await member.Maintenance.MetricsAsync(_call.Stopping).ConfigureAwait(false);
+            var page = await member.Maintenance.MetricsAsync(_call.Stopping);
             var line = page.Split('\n').FirstOrDefault(line => line.StartsWith(Metric, StringComparison.Ordinal)) ?? "";
             return double.TryParse(line.AsSpan(Math.Min(Metric.Length, line.Length)), System.Globalization.CultureInfo.InvariantCulture, out var bytes) ? bytes : 0;
         }

@@ -19,7 +19,7 @@ internal static class CrossExamination
         {
             foreach (var visit in readers.ToList())
             {
-                if (await visit.ReadRevisionAsync(seen, stopping).ConfigureAwait(false) is { } revision)
+                if (await visit.ReadRevisionAsync(seen, stopping) is { } revision)
                     seen[visit.Reading.Id!.Value] = revision;
                 else
                     readers.Remove(visit);
@@ -31,9 +31,9 @@ internal static class CrossExamination
     public static async Task PassTokenAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
         if (visits.Where(static visit => visit.Reading is { HasRead: true, HasUsers: true }).ToList() is [var first, _, ..] serving
-            && await first.LogInAsync(stopping).ConfigureAwait(false) is { } token)
+            && await first.LogInAsync(stopping) is { } token)
         {
-            await Task.WhenAll(serving.Skip(1).Select(visit => visit.TryTokenAsync(token, first.Reading.Id!.Value, stopping))).ConfigureAwait(false);
+            await Task.WhenAll(serving.Skip(1).Select(visit => visit.TryTokenAsync(token, first.Reading.Id!.Value, stopping)));
         }
     }
 
@@ -48,12 +48,12 @@ internal static class CrossExamination
         foreach (var visit in visits)
             visit.SkipHash(obstacle ?? ObstacleOf(visit.Reading, committed));
         var able = visits.Where(static visit => visit.Reading.WhyNoHash is null).ToList();
-        if (able.Count > 1 && await TryHashAsync(able, able.Min(static visit => visit.Reading.Status!.Header.Revision), hashing, stopping).ConfigureAwait(false))
+        if (able.Count > 1 && await TryHashAsync(able, able.Min(static visit => visit.Reading.Status!.Header.Revision), hashing, stopping))
             return;
         // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd have kept an older hash.
-        if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping).ConfigureAwait(false))
+        if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))
             return;
-        await CompareCompactionsAsync(able.FindAll(static visit => visit.Reading is { HasRead: true, MayNotRead: false }), hashing, stopping).ConfigureAwait(false);
+        await CompareCompactionsAsync(able.FindAll(static visit => visit.Reading is { HasRead: true, MayNotRead: false }), hashing, stopping);
         able.ForEach(visit => visit.SkipHash(visit.Reading.WhyNoHash ?? (able.Count > 1 ? "no common revision; try again" : "no other member gives one")));
     }
 
@@ -67,11 +67,11 @@ internal static class CrossExamination
             return;
         foreach (var visit in visits)
         {
-            if (await visit.ReadRevisionAsync(new Dictionary<ulong, long>(), stopping).ConfigureAwait(false) is null)
+            if (await visit.ReadRevisionAsync(new Dictionary<ulong, long>(), stopping) is null)
                 return;
         }
 
-        await TryHashAsync(visits, revision: 0, hashing, stopping).ConfigureAwait(false);
+        await TryHashAsync(visits, revision: 0, hashing, stopping);
         foreach (var (visit, compaction) in Compactions().SequenceEqual(before) ? visits.Zip(before) : [])
             visit.NoteOddCompaction(compaction);
     }
@@ -85,7 +85,7 @@ internal static class CrossExamination
     private static async Task<bool> TryHashAsync(List<MemberVisit> visits, long revision, Hashing hashing, CancellationToken stopping)
     {
         foreach (var visit in visits)
-            await visit.HashAsync(new HashKVRequest { Revision = revision }, isPatient: hashing == Hashing.Always, stopping).ConfigureAwait(false);
+            await visit.HashAsync(new HashKVRequest { Revision = revision }, isPatient: hashing == Hashing.Always, stopping);
         var hashes = visits.Select(static visit => visit.Reading.Hash).OfType<HashKVResponse>().ToList();
         return hashes.Count > 1 && hashes.DistinctBy(static hash => (hash.HashRevision, Math.Max(hash.CompactRevision, 0))).Count() == 1;
     }

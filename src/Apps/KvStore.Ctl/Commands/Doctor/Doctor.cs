@@ -8,7 +8,7 @@ internal static class Doctor
 
     /// <summary>Only reads, with clients of its own. A cluster that is down or refuses is a finding, not an exception. Any thread.</summary>
     public static async Task<Diagnosis> ExamineAsync(Invocation call, CancellationToken stopping) =>
-        Judge(await Examination.RunAsync(call, IntervalDefault, Hashing.Never, stopping).ConfigureAwait(false), ignored: []);
+        Judge(await Examination.RunAsync(call, IntervalDefault, Hashing.Never, stopping), ignored: []);
 
     public static Diagnosis Judge(ExaminedCluster cluster, IReadOnlyCollection<Ailment> ignored)
     {

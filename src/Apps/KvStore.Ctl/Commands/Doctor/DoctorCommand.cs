@@ -29,7 +29,7 @@ internal static class DoctorCommand
             throw new CtlException(ExitCode.BadArguments, "--interval must be 100ms to 1h");
 
         var hashing = call.Line.GetValue<bool>("--hash") ? Hashing.Always : Hashing.SmallStores;
-        var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, hashing, call.Stopping).ConfigureAwait(false), ignored);
+        var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, hashing, call.Stopping), ignored);
         call.Output.Write(format == "json" ? JsonOf(diagnosis) + "\n" : GoText.Of(string.Concat(diagnosis.Lines().Select(static line => line + "\n"))));
         if (diagnosis.Worst > Severity.Notice)
             throw new CtlException(diagnosis.Worst == Severity.Critical ? ExitCode.BadConnection : ExitCode.Error, "");

@@ -20,34 +20,34 @@ internal sealed class Examination(Invocation call) : IDisposable
     public static async Task<ExaminedCluster> RunAsync(Invocation call, TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
         using var examination = new Examination(call);
-        return await examination.ReadAsync(interval, hashing, stopping).ConfigureAwait(false);
+        return await examination.ReadAsync(interval, hashing, stopping);
     }
 
     public void Dispose() => _visits.ForEach(static visit => visit.Dispose());
 
     private async Task<ExaminedCluster> ReadAsync(TimeSpan interval, Hashing hashing, CancellationToken stopping)
     {
-        var given = await VisitAsync(call.ClientOptions.Endpoints, stopping).ConfigureAwait(false);
+        var given = await VisitAsync(call.ClientOptions.Endpoints, stopping);
         var members = MembersOf(given.Select(static visit => visit.Reading));
         var incomplete = members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
-        await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping).ConfigureAwait(false);
+        await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping);
 
         var clusterId = given.Find(visit => ReferenceEquals(visit.Reading.Members, members))?.Reading.Status?.Header.ClusterId;
         var chosen = members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => (Member: member, Visit: BestVisit(member, clusterId))).ToList();
         var strays = given.FindAll(visit => !chosen.Exists(pair => pair.Visit == visit || IsOf(visit.Reading, pair.Member, clusterId)
             || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))));
         var watched = chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Union(given).ToList();
-        await Task.WhenAll(watched.Select(visit => visit.WatchAsync(interval, stopping))).ConfigureAwait(false);
+        await Task.WhenAll(watched.Select(visit => visit.WatchAsync(interval, stopping)));
 
         for (var began = call.Environment.Time.GetTimestamp(); AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < SettlingMax;)
         {
-            await Task.WhenAll(Compared().Select(visit => visit.AskAsync(stopping))).ConfigureAwait(false);
-            await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(SettlingMax / 4, stopping))).ConfigureAwait(false);
+            await Task.WhenAll(Compared().Select(visit => visit.AskAsync(stopping)));
+            await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(SettlingMax / 4, stopping)));
         }
 
-        await CrossExamination.ReadInTurnAsync(Compared(), stopping).ConfigureAwait(false);
-        await CrossExamination.PassTokenAsync(Compared(), stopping).ConfigureAwait(false);
-        await CrossExamination.HashAsync(Compared(), hashing, stopping).ConfigureAwait(false);
+        await CrossExamination.ReadInTurnAsync(Compared(), stopping);
+        await CrossExamination.PassTokenAsync(Compared(), stopping);
+        await CrossExamination.HashAsync(Compared(), hashing, stopping);
         stopping.ThrowIfCancellationRequested();
         return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
 
@@ -72,7 +72,7 @@ internal sealed class Examination(Invocation call) : IDisposable
         foreach (var endpoint in endpoints.Where(endpoint => !_visits.Exists(visit => IsAt(visit, endpoint))))
             _visits.Add(new MemberVisit(endpoint, call.ClientOptions, call.Environment.Time));
         var added = _visits[before..];
-        await Task.WhenAll(added.Select(visit => visit.AskAsync(stopping))).ConfigureAwait(false);
+        await Task.WhenAll(added.Select(visit => visit.AskAsync(stopping)));
         return added;
     }
 

@@ -35,26 +35,26 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var read = TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
         var auth = TryAsync(_client.Auth.StatusAsync(new AuthStatusRequest(), limit.Token));
         var handshake = Reading.Name.IsTls ? HandshakeAsync(status, limit.Token) : Task.FromResult<SeenHandshake?>(null);
-        var (page, metricsFailure) = await metrics.ConfigureAwait(false);
+        var (page, metricsFailure) = await metrics;
         // The client would dial a stopped member again until its time is over.
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
         if (isStopped)
-            await limit.CancelAsync().ConfigureAwait(false);
+            await limit.CancelAsync();
         // It would repeat the calls that a withdrawn member refuses, too.
-        var withdrawal = MemberReading.WithdrawalIn((await status.ConfigureAwait(false)).Value);
+        var withdrawal = MemberReading.WithdrawalIn((await status).Value);
         if (withdrawal is not null)
         {
-            await handshake.ConfigureAwait(false);
-            await limit.CancelAsync().ConfigureAwait(false);
+            await handshake;
+            await limit.CancelAsync();
         }
 
-        await Task.WhenAll(status, members, read, auth, handshake).ConfigureAwait(false);
+        await Task.WhenAll(status, members, read, auth, handshake);
         stopping.ThrowIfCancellationRequested();
-        var (answer, list) = (await status.ConfigureAwait(false), await members.ConfigureAwait(false));
+        var (answer, list) = (await status, await members);
         var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
-        var users = await auth.ConfigureAwait(false);
+        var users = await auth;
         var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
-        var alarms = IsAboutUsers(answer.Failure) ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token)).ConfigureAwait(false)).Value : null;
+        var alarms = IsAboutUsers(answer.Failure) ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token))).Value : null;
         Reading = new MemberReading(Reading.Name)
         {
             Status = answer.Value,
@@ -65,12 +65,12 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             IsProxy = isProxy,
             Alarms = [.. alarms?.Alarms ?? []],
             MembersFailure = withdrawal is null ? list.Failure : new IOException(withdrawal),
-            ReadFailure = (await read.ConfigureAwait(false)).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
+            ReadFailure = (await read).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
             // Before 3.7, etcd tells only root whether authentication is on.
             HasUsers = users.Value?.Enabled ?? (IsAboutUsers(users.Failure) ? true : null),
             AuthRevision = users.Value?.AuthRevision,
             AreUsersChanging = Reading.AuthRevision is { } before && before != users.Value?.AuthRevision,
-            Tls = await handshake.ConfigureAwait(false),
+            Tls = await handshake,
         };
     }
 
@@ -84,8 +84,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var growths = new List<double>();
         for (var before = first; growths.Count < 2;)
         {
-            await Task.Delay(interval / 2, time, stopping).ConfigureAwait(false);
-            if ((await TryAsync(StatusAsync(limit.Token)).ConfigureAwait(false)).Value is not { } status || status.Header.MemberId != first.Header.MemberId)
+            await Task.Delay(interval / 2, time, stopping);
+            if ((await TryAsync(StatusAsync(limit.Token))).Value is not { } status || status.Header.MemberId != first.Header.MemberId)
                 return;
             growths.Add((status.DbSizeInUse - before.DbSizeInUse) / time.GetElapsedTime(started).TotalSeconds);
             var isAtRest = (before.RaftAppliedIndex, before.Header.Revision) == (status.RaftIndex, status.Header.Revision) && status.RaftAppliedIndex == status.RaftIndex;
@@ -93,7 +93,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             Reading = Reading with { Status = status, Earlier = earlier, IsAtRest = isAtRest };
         }
 
-        var page = earlier.Metrics is null ? null : (await TryAsync(MetricsAsync(limit.Token)).ConfigureAwait(false)).Value;
+        var page = earlier.Metrics is null ? null : (await TryAsync(MetricsAsync(limit.Token))).Value;
         Reading = Reading with
         {
             Metrics = page is not null && page.MemberId == earlier.Id && page.StartTime == earlier.Metrics!.StartTime ? page : earlier.Metrics,
@@ -106,7 +106,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
-        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token)).ConfigureAwait(false);
+        var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
         var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision).Select(static earlier => earlier.Key);
         Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
         return answer?.Header?.Revision;
@@ -121,14 +121,14 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         using var channel = new GrpcChannel(endpoint, new GrpcChannelOptions { Tls = options.Tls });
         var request = new AuthenticateRequest { Name = user, Password = password };
         var answer = channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, cancellationToken: limit.Token);
-        return (await TryAsync(answer).ConfigureAwait(false)).Value?.Token;
+        return (await TryAsync(answer)).Value?.Token;
     }
 
     public async Task TryTokenAsync(string token, ulong issuer, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
         using var client = new KvClient(options with { Endpoints = [endpoint], FailsFast = true, User = null, Password = null, Token = token });
-        var (_, failure) = await TryAsync(client.Kv.RangeAsync(AnyRead, limit.Token)).ConfigureAwait(false);
+        var (_, failure) = await TryAsync(client.Kv.RangeAsync(AnyRead, limit.Token));
         Reading = Reading with { RefusesTokenOf = (failure as GrpcException)?.Status.Message == EtcdErrors.InvalidAuthToken.Text ? issuer : null };
     }
 
@@ -136,7 +136,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     {
         using var patient = isPatient ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = HashTimeMax }) : null;
         using var limit = Limited(isPatient ? HashTimeMax : TimeSpan.Zero, stopping);
-        var (hash, failure) = await TryAsync((patient ?? _client).Maintenance.HashKvAsync(request, limit.Token)).ConfigureAwait(false);
+        var (hash, failure) = await TryAsync((patient ?? _client).Maintenance.HashKvAsync(request, limit.Token));
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
@@ -157,16 +157,16 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     private async Task<StatusResponse> StatusAsync(CancellationToken cancellation) =>
-        await _client.Maintenance.StatusAsync(cancellation).ConfigureAwait(false) is { Header: not null } status ? status : throw new IOException("the status has no header");
+        await _client.Maintenance.StatusAsync(cancellation) is { Header: not null } status ? status : throw new IOException("the status has no header");
 
     private async Task<MetricsPage> MetricsAsync(CancellationToken cancellation) =>
-        new MetricsPage(await _client.Maintenance.MetricsAsync(cancellation).ConfigureAwait(false)) is { MemberId: not null } page
+        new MetricsPage(await _client.Maintenance.MetricsAsync(cancellation)) is { MemberId: not null } page
             ? page
             : throw new IOException("/metrics is not that of a member");
 
     /// <summary>Only after an answer, which shows that the client has verified this server.</summary>
     private async Task<SeenHandshake?> HandshakeAsync(Task<(StatusResponse? Value, Exception? Failure)> status, CancellationToken cancellation) =>
-        (await status.ConfigureAwait(false)).Value is null ? null : await SeenHandshake.RunAsync(Reading.Name, options.Tls, cancellation).ConfigureAwait(false);
+        (await status).Value is null ? null : await SeenHandshake.RunAsync(Reading.Name, options.Tls, cancellation);
 
     /// <summary>The system's words if nothing listens at the address, or if its name is unknown.</summary>
     private static string? Refusal(Exception? failure) => failure?.GetBaseException() is SocketException
@@ -182,7 +182,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     {
         try
         {
-            return (await call.ConfigureAwait(false), null);
+            return (await call, null);
         }
         catch (Exception failed) when (failed is GrpcException or IOException or OperationCanceledException)
         {

@@ -24,9 +24,9 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
         try
         {
             var files = new TlsMaterialSource(new TlsFiles(tls?.CertificateFile, tls?.KeyFile, CaFile: null, CrlFile: null));
-            var own = (await files.CurrentAsync(cancellation).ConfigureAwait(false)).Certificate;
+            var own = (await files.CurrentAsync(cancellation)).Certificate;
             using var socket = name.SocketPath is null ? new Socket(SocketType.Stream, ProtocolType.Tcp) : new(AddressFamily.Unix, SocketType.Stream, default);
-            await socket.ConnectAsync(AddressOf(name), cancellation).ConfigureAwait(false);
+            await socket.ConnectAsync(AddressOf(name), cancellation);
             using var stream = new SslStream(new NetworkStream(socket));
             await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
             {
@@ -37,7 +37,7 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
                 RemoteCertificateValidationCallback = (_, shown, _, _) => (expires = shown is X509Certificate2 leaf ? EndOf(leaf) : null) is not null,
                 // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
                 LocalCertificateSelectionCallback = (_, _, _, server, issuers) => (isAsked |= server is not null || issuers.Length > 0) ? own! : null!,
-            }, cancellation).ConfigureAwait(false);
+            }, cancellation);
         }
         catch (Exception failed) when (failed is SocketException or IOException or AuthenticationException or CryptographicException
             or InvalidDataException or UnauthorizedAccessException or ArgumentException or OperationCanceledException)

@@ -141,7 +141,7 @@ internal static class ClusterCommands
         WarnOfSettings(call, folder);
         var (isAdded, isToStart) = isOffline
             ? (false, AddOffline(record, member))
-            : await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica).ConfigureAwait(false);
+            : await new RecordedCluster(call, record).AddAsync(member, replaced, isReplica);
         if (isToStart)
             record.Describe(member, joins: true);
         ClusterRecord.Refresh(folder, authority, record);
@@ -188,7 +188,7 @@ internal static class ClusterCommands
             throw Outcome.Refusal($"{name} is a client, not a member");
         DropFiles(folder, name);
         ClusterRecord.CheckFolder(folder, authority);
-        var isRemoved = !call.Line.GetValue(Offline) && await new RecordedCluster(call, record).RemoveAsync(name).ConfigureAwait(false);
+        var isRemoved = !call.Line.GetValue(Offline) && await new RecordedCluster(call, record).RemoveAsync(name);
         record.Members.RemoveAll(member => member.Name == name);
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{name} is not a member");

@@ -27,19 +27,19 @@ internal static class TopCommand
             throw new CtlException(ExitCode.BadArguments, "--interval must be 0, or 100ms to 1h");
 
         using var gatherer = new TopGatherer(call);
-        var report = await gatherer.GatherAsync(query, call.Stopping).ConfigureAwait(false);
+        var report = await gatherer.GatherAsync(query, call.Stopping);
         if (report.IsOfKubernetes && query.Prefix.IsEmpty && !call.Line.IsGiven("--depth"))
-            report = await gatherer.GatherAsync(query = query with { Depth = 2 }, call.Stopping).ConfigureAwait(false);
+            report = await gatherer.GatherAsync(query = query with { Depth = 2 }, call.Stopping);
         if (interval != TimeSpan.Zero)
         {
             if (format != "json" && !call.Line.GetValue<bool>("--once") && FullScreen.IsPossible(call.Environment))
             {
-                await new TopView(call, gatherer, report, interval).RunAsync().ConfigureAwait(false);
+                await new TopView(call, gatherer, report, interval).RunAsync();
                 return;
             }
 
-            await Task.Delay(interval, call.Environment.Time, call.Stopping).ConfigureAwait(false);
-            report = await gatherer.GatherAsync(query, call.Stopping).ConfigureAwait(false);
+            await Task.Delay(interval, call.Environment.Time, call.Stopping);
+            report = await gatherer.GatherAsync(query, call.Stopping);
         }
 
         call.Output.Write((format == "json" ? TopJson.Of(report) : GoText.Of(string.Join('\n', TopText.Lines(report)))) + "\n");

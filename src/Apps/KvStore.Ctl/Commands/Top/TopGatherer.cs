@@ -20,7 +20,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     public async Task<TopReport> GatherAsync(TopQuery query, CancellationToken cancellationToken)
     {
         var request = query.ToRequest();
-        var given = await Task.WhenAll(call.ClientOptions.Endpoints.Distinct().Select(endpoint => AskAsync([endpoint], request, cancellationToken))).ConfigureAwait(false);
+        var given = await Task.WhenAll(call.ClientOptions.Endpoints.Distinct().Select(endpoint => AskAsync([endpoint], request, cancellationToken)));
         cancellationToken.ThrowIfCancellationRequested();
         var answers = given.Select(static asked => asked.Answer).OfType<TopResponse>().ToList();
         // A refusal says more than a member that is down.
@@ -31,7 +31,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
 
         // A member without client URLs has never run.
         var members = await Task.WhenAll(newest.Members.Where(member => member.ClientURLs.Count > 0 || member.ID == newest.Header.MemberId)
-            .OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => FindAsync(member, given, request, cancellationToken))).ConfigureAwait(false);
+            .OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => FindAsync(member, given, request, cancellationToken)));
         cancellationToken.ThrowIfCancellationRequested();
         if (members.All(static member => member.Answer is null))
             throw new CtlException(ExitCode.Error, "the endpoint was removed from its cluster; give the endpoint of a member");
@@ -51,7 +51,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     {
         var found = given.FirstOrDefault(asked => asked.Answer?.Header.MemberId == member.ID)
             ?? given.FirstOrDefault(asked => asked.Answer is null && member.ClientURLs.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint))
-            ?? await AskAdvertisedAsync(member, request, cancellationToken).ConfigureAwait(false);
+            ?? await AskAdvertisedAsync(member, request, cancellationToken);
         if (found.Answer is { } answer && answer.Header.MemberId != member.ID)
             found = found with { Answer = null, Failure = new CtlException(ExitCode.Error, "another member answers at its URL; add its own address to --endpoints") };
         return found with { Id = member.ID, Name = member.Name };
@@ -59,7 +59,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
 
     private async Task<TopMember> AskAdvertisedAsync(Member member, TopRequest request, CancellationToken cancellationToken) =>
         AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints) is { Length: > 0 } urls
-            ? await AskAsync(urls, request, cancellationToken).ConfigureAwait(false)
+            ? await AskAsync(urls, request, cancellationToken)
             : new TopMember(string.Join(',', member.ClientURLs)) { Failure = new CtlException(ExitCode.Error, AdvertisedUrls.NoneWithTls + "; add its address to --endpoints") };
 
     private async Task<TopMember> AskAsync(string[] endpoints, TopRequest request, CancellationToken cancellationToken)
@@ -67,7 +67,7 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         var asked = new TopMember(string.Join(',', endpoints));
         try
         {
-            var answer = await ClientOf(asked.Endpoint, endpoints).Maintenance.TopAsync(request, cancellationToken).ConfigureAwait(false);
+            var answer = await ClientOf(asked.Endpoint, endpoints).Maintenance.TopAsync(request, cancellationToken);
             return asked with { Answer = answer, Answered = call.Environment.Time.GetElapsedTime(0) };
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)

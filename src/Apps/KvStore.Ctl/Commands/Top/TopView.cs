@@ -18,15 +18,15 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
             using var outdated = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
             var (asked, reading) = (query, ReadAsync(query, pause, outdated.Token));
             Draw(screen, query);
-            while (query == asked && await Task.WhenAny(key, reading).ConfigureAwait(false) == key)
+            while (query == asked && await Task.WhenAny(key, reading) == key)
             {
-                query = After(await key.ConfigureAwait(false), asked);
+                query = After(await key, asked);
                 key = screen.NextKeyAsync(call.Stopping);
                 Draw(screen, asked);
             }
 
-            await outdated.CancelAsync().ConfigureAwait(false);
-            await reading.ConfigureAwait(false);
+            await outdated.CancelAsync();
+            await reading;
             call.Stopping.ThrowIfCancellationRequested();
             if (query is null)
                 return;
@@ -48,8 +48,8 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
     {
         try
         {
-            await Task.Delay(pause, call.Environment.Time, outdated).ConfigureAwait(false);
-            (_report, _problem) = (await gatherer.GatherAsync(query, outdated).ConfigureAwait(false), "");
+            await Task.Delay(pause, call.Environment.Time, outdated);
+            (_report, _problem) = (await gatherer.GatherAsync(query, outdated), "");
         }
         catch (Exception failed) when (failed is GrpcException or CtlException or OperationCanceledException)
         {

@@ -18,30 +18,30 @@ internal sealed class AccessLists(KvClient client)
 
     public async Task<JsonObject> UsersAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var all = await UnlessDeniedAsync(client.Auth.UserListAsync(new AuthUserListRequest(), cancellation)).ConfigureAwait(false);
+        var all = await UnlessDeniedAsync(client.Auth.UserListAsync(new AuthUserListRequest(), cancellation));
         var page = await PageJson.PageAsync(all?.Users ?? [OwnName!], request, async name =>
-            new() { ["name"] = name, ["roles"] = PageJson.Texts(await RolesOfAsync(name, cancellation).ConfigureAwait(false)) }).ConfigureAwait(false);
+            new() { ["name"] = name, ["roles"] = PageJson.Texts(await RolesOfAsync(name, cancellation)) });
         page["isRestricted"] = all is null;
-        page["isEnabled"] = all is null ? true : await IsEnabledAsync(cancellation).ConfigureAwait(false);
+        page["isEnabled"] = all is null ? true : await IsEnabledAsync(cancellation);
         return page;
     }
 
     public async Task<JsonObject> RolesAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var all = await UnlessDeniedAsync(client.Auth.RoleListAsync(new AuthRoleListRequest(), cancellation)).ConfigureAwait(false);
-        return await PageJson.PageAsync(all?.Roles ?? await RolesOfAsync(OwnName!, cancellation).ConfigureAwait(false), request, async name =>
+        var all = await UnlessDeniedAsync(client.Auth.RoleListAsync(new AuthRoleListRequest(), cancellation));
+        return await PageJson.PageAsync(all?.Roles ?? await RolesOfAsync(OwnName!, cancellation), request, async name =>
         {
-            var permissions = await PermissionsOfAsync(name, cancellation).ConfigureAwait(false);
+            var permissions = await PermissionsOfAsync(name, cancellation);
             return new() { ["name"] = name, ["total"] = permissions.Count, ["permissions"] = PageJson.List(permissions.Take(PermissionsMax), Describe) };
-        }).ConfigureAwait(false);
+        });
     }
 
     /// <summary>The keys that the user's roles allow to read. Empty if the user's name is unknown.</summary>
     public async Task<List<ScanRange>> ReadableAsync(CancellationToken cancellation)
     {
         var permissions = new List<Permission>();
-        foreach (var role in OwnName is null ? [] : await RolesOfAsync(OwnName, cancellation).ConfigureAwait(false))
-            permissions.AddRange(await PermissionsOfAsync(role, cancellation).ConfigureAwait(false));
+        foreach (var role in OwnName is null ? [] : await RolesOfAsync(OwnName, cancellation))
+            permissions.AddRange(await PermissionsOfAsync(role, cancellation));
         return ScanRange.Union(from permission in permissions
                                  where permission.PermType != Permission.Types.Type.Write
                                  select ScanRange.Of(permission.Key, permission.RangeEnd));
@@ -58,7 +58,7 @@ internal sealed class AccessLists(KvClient client)
     {
         try
         {
-            return await call.ConfigureAwait(false);
+            return await call;
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied && OwnName is not null)
         {
@@ -71,7 +71,7 @@ internal sealed class AccessLists(KvClient client)
     {
         try
         {
-            return (await client.Auth.StatusAsync(new AuthStatusRequest(), cancellation).ConfigureAwait(false)).Enabled;
+            return (await client.Auth.StatusAsync(new AuthStatusRequest(), cancellation)).Enabled;
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)
         {
@@ -80,10 +80,10 @@ internal sealed class AccessLists(KvClient client)
     }
 
     private async Task<IReadOnlyList<string>> RolesOfAsync(string user, CancellationToken cancellation) =>
-        (await client.Auth.UserGetAsync(new AuthUserGetRequest { Name = user }, cancellation).ConfigureAwait(false)).Roles;
+        (await client.Auth.UserGetAsync(new AuthUserGetRequest { Name = user }, cancellation)).Roles;
 
     private async Task<IReadOnlyList<Permission>> PermissionsOfAsync(string role, CancellationToken cancellation) =>
-        (await client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, cancellation).ConfigureAwait(false)).Perm;
+        (await client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, cancellation)).Perm;
 
     private static JsonObject Describe(Permission permission) => new()
     {

@@ -29,24 +29,24 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         for (var number = 1L; ; number++)
         {
             var time = client.Options.Time.GetUtcNow();
-            var members = await _survey.AskAsync(stopping).ConfigureAwait(false);
-            var error = await UpdateAlarmsAsync(members, stopping).ConfigureAwait(false);
+            var members = await _survey.AskAsync(stopping);
+            var error = await UpdateAlarmsAsync(members, stopping);
             _samples = [.. _samples.TakeLast(SamplesMax - 1), new(number, time, members, _alarms, _survey.ListError ?? error)];
             _sampled.TrySetResult();
-            await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false);
+            await timer.WaitForNextTickAsync(stopping);
         }
     }
 
     public async Task<IReadOnlyList<SurveyedMember>> MembersAsync(CancellationToken cancellation)
     {
-        await _sampled.Task.WaitAsync(cancellation).ConfigureAwait(false);
+        await _sampled.Task.WaitAsync(cancellation);
         return _samples[^1].Members;
     }
 
     /// <summary>The latest state, and the figures of the samples after the one with this number.</summary>
     public async Task<JsonObject> ReportAsync(long after, CancellationToken cancellation)
     {
-        await _sampled.Task.WaitAsync(cancellation).ConfigureAwait(false);
+        await _sampled.Task.WaitAsync(cancellation);
         var samples = _samples;
         var report = samples[^1].State();
         report["samples"] = PageJson.List(samples.Where(sample => sample.Number > after), static sample => sample.Figures());
@@ -68,7 +68,7 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
             return null;
         try
         {
-            _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping).ConfigureAwait(false)).Alarms;
+            _alarms = errors.Count == 0 ? [] : (await client.Maintenance.AlarmsAsync(stopping)).Alarms;
             // An alarm that was disarmed between the two calls may be raised again before the next sample.
             _errorsOfAlarms = _alarms.Count == 0 ? [] : errors;
             return null;

@@ -21,7 +21,7 @@ internal sealed class DoctorFindings(Invocation call)
             examination = _examination;
         }
 
-        var diagnosis = await examination.ConfigureAwait(false);
+        var diagnosis = await examination;
         var text = new ArrayBufferWriter<byte>();
         await using (var json = new Utf8JsonWriter(text))
             diagnosis.WriteJson(json);

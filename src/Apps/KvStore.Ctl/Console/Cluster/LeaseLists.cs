@@ -15,17 +15,17 @@ internal sealed class LeaseLists(KvClient client)
 
     public async Task<JsonObject> PageAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var all = await client.Lease.ListAsync(cancellation).ConfigureAwait(false);
+        var all = await client.Lease.ListAsync(cancellation);
         return await PageJson.PageAsync(all.Leases.Select(static lease => Name(lease.ID)), request, async name =>
         {
-            var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Convert.ToInt64(name, 16) }, cancellation).ConfigureAwait(false);
+            var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Convert.ToInt64(name, 16) }, cancellation);
             return new() { ["id"] = name, ["secondsLeft"] = lease.TTL, ["secondsGranted"] = lease.GrantedTTL };
-        }).ConfigureAwait(false);
+        });
     }
 
     public async Task<JsonObject> KeysAsync(ulong id, CancellationToken cancellation)
     {
-        var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = unchecked((long)id), Keys = true }, cancellation).ConfigureAwait(false);
+        var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = unchecked((long)id), Keys = true }, cancellation);
         return new() { ["total"] = lease.Keys.Count, ["keys"] = PageJson.List(lease.Keys.Take(KeysMax), static key => PageJson.Excerpt(key, PageJson.KeyExcerptBytes)) };
     }
 }

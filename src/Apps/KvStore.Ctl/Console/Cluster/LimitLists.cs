@@ -11,7 +11,7 @@ internal static class LimitLists
     {
         try
         {
-            var answer = await client.Limits.ListAsync(cancellation).ConfigureAwait(false);
+            var answer = await client.Limits.ListAsync(cancellation);
             return new()
             {
                 ["limits"] = PageJson.List(answer.Limits, static use => new JsonObject

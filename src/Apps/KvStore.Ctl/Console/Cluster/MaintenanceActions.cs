@@ -14,10 +14,10 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
     /// <summary>Disarms only the alarm that the operator was asked about, not one that was raised since.</summary>
     public async Task<JsonObject> DisarmAsync(ulong member, string name, CancellationToken cancellation)
     {
-        var raised = await client.Maintenance.AlarmsAsync(cancellation).ConfigureAwait(false);
+        var raised = await client.Maintenance.AlarmsAsync(cancellation);
         var alarm = raised.Alarms.FirstOrDefault(alarm => alarm.MemberID == member && SimplePrinter.AlarmName(alarm.Alarm) == name)
             ?? throw new ConsoleException(HttpStatusCode.Conflict, "this alarm is not raised");
-        await client.Maintenance.DisarmAsync(alarm, cancellation).ConfigureAwait(false);
+        await client.Maintenance.DisarmAsync(alarm, cancellation);
         return [];
     }
 
@@ -25,20 +25,20 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
     {
         if (revision == 0)
             throw ConsoleRequest.Invalid("revision", "1 or more");
-        await client.Kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellation).ConfigureAwait(false);
+        await client.Kv.CompactAsync(new CompactionRequest { Revision = revision }, cancellation);
         return [];
     }
 
     public async Task<JsonObject> DefragmentAsync(ulong member, CancellationToken cancellation)
     {
-        var members = await monitor.MembersAsync(cancellation).ConfigureAwait(false);
+        var members = await monitor.MembersAsync(cancellation);
         var endpoint = members.FirstOrDefault(state => state.Member.ID == member && state.Status is not null)?.Endpoint
             ?? throw new ConsoleException(HttpStatusCode.Conflict, $"member {member:x} is unknown or does not answer");
         using var direct = new KvClient(client.Options with { Endpoints = [endpoint], CallTimeout = DefragmentTimeMax });
         // Behind a load balancer, a new connection may lead to another member.
-        if ((await direct.Maintenance.StatusAsync(cancellation).ConfigureAwait(false)).Header.MemberId != member)
+        if ((await direct.Maintenance.StatusAsync(cancellation)).Header.MemberId != member)
             throw new ConsoleException(HttpStatusCode.Conflict, $"another member answers at {endpoint}; give the members' own addresses in --endpoints");
-        await direct.Maintenance.DefragmentAsync(cancellation).ConfigureAwait(false);
+        await direct.Maintenance.DefragmentAsync(cancellation);
         return [];
     }
 }

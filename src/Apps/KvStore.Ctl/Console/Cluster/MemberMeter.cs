@@ -22,15 +22,15 @@ internal sealed class MemberMeter(KvClient client)
     {
         if (_reading is { IsCompleted: false })
             return _latest with { ReadMillis = null, Calls = null, Syncs = null };
-        _latest = _reading is null ? _latest : await _reading.ConfigureAwait(false);
+        _latest = _reading is null ? _latest : await _reading;
         _reading = ReadAsync(cancellation);
         return _latest;
     }
 
     private async Task<MeterReading> ReadAsync(CancellationToken cancellation)
     {
-        var readMillis = await TimeReadAsync(cancellation).ConfigureAwait(false);
-        var text = await UnlessFailedAsync(client.Maintenance.MetricsAsync(cancellation)).ConfigureAwait(false);
+        var readMillis = await TimeReadAsync(cancellation);
+        var text = await UnlessFailedAsync(client.Maintenance.MetricsAsync(cancellation));
         var (earlier, later) = (_metrics, text is null ? null : new MetricsPage(text));
         _metrics = later;
         return new()
@@ -48,7 +48,7 @@ internal sealed class MemberMeter(KvClient client)
     private async Task<double?> TimeReadAsync(CancellationToken cancellation)
     {
         var startedAt = client.Options.Time.GetTimestamp();
-        var list = await UnlessFailedAsync(client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation)).ConfigureAwait(false);
+        var list = await UnlessFailedAsync(client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation));
         return list is null ? null : client.Options.Time.GetElapsedTime(startedAt).TotalMilliseconds;
     }
 
@@ -57,7 +57,7 @@ internal sealed class MemberMeter(KvClient client)
     {
         try
         {
-            return await call.ConfigureAwait(false);
+            return await call;
         }
         catch (Exception failed) when (failed is GrpcException or IOException)
         {

@@ -21,12 +21,12 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     public async Task<IReadOnlyList<SurveyedMember>> AskAsync(CancellationToken cancellation)
     {
         var listing = ListAsync(cancellation);
-        var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation))).ConfigureAwait(false);
-        _members = await listing.ConfigureAwait(false);
+        var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation)));
+        _members = await listing;
         foreach (var reply in replies.Where(reply => reply.Status is not null && client.Options.Endpoints.Contains(reply.Endpoint)))
             _memberAtGiven[reply.Endpoint] = reply.Status!.Header.MemberId;
         var added = Endpoints().Except(replies.Select(static reply => reply.Endpoint));
-        replies = [.. replies, .. await Task.WhenAll(added.Select(endpoint => AskAsync(endpoint, cancellation))).ConfigureAwait(false)];
+        replies = [.. replies, .. await Task.WhenAll(added.Select(endpoint => AskAsync(endpoint, cancellation)))];
         Close(_probes.Keys.Except(Endpoints()));
         return [.. _members.Select(member => StateOf(member, replies))];
     }
@@ -37,7 +37,7 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
     {
         try
         {
-            var answer = await client.Cluster.ListAsync(new MemberListRequest(), cancellation).ConfigureAwait(false);
+            var answer = await client.Cluster.ListAsync(new MemberListRequest(), cancellation);
             ListError = null;
             return [.. answer.Members.OrderBy(static member => member.Name, StringComparer.Ordinal)];
         }

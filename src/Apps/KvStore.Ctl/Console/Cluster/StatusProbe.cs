@@ -18,14 +18,14 @@ internal sealed class StatusProbe(string endpoint, KvClientOptions options) : ID
     {
         if (_outage is { Retry.IsCompleted: false } outage)
             return outage.Reply;
-        var reply = _outage is { } ended ? await ended.Retry.ConfigureAwait(false) : null;
+        var reply = _outage is { } ended ? await ended.Retry : null;
         // The status from a retry is too old to be compared with those of other members.
         if (reply?.Failure is null)
-            reply = await CallAsync(cancellation).ConfigureAwait(false);
+            reply = await CallAsync(cancellation);
         _outage = reply.Failure is null ? null : (reply, CallAsync(cancellation));
         // The member may return with another release.
         _meter = reply.Failure is null ? _meter ?? new MemberMeter(_client!) : null;
-        return _meter is null ? reply : reply with { Reading = await _meter.TakeAsync(cancellation).ConfigureAwait(false) };
+        return _meter is null ? reply : reply with { Reading = await _meter.TakeAsync(cancellation) };
     }
 
     public void Dispose() => _client?.Dispose();
@@ -35,7 +35,7 @@ internal sealed class StatusProbe(string endpoint, KvClientOptions options) : ID
         try
         {
             _client ??= new KvClient(options with { Endpoints = [endpoint] });
-            return new(endpoint, await _client.Maintenance.StatusAsync(cancellation).ConfigureAwait(false), Failure: null);
+            return new(endpoint, await _client.Maintenance.StatusAsync(cancellation), Failure: null);
         }
         catch (Exception failed) when (failed is GrpcException or ArgumentException or IOException)
         {

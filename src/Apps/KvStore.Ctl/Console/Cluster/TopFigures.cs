@@ -17,7 +17,7 @@ internal static class TopFigures
         };
         try
         {
-            return JsonNode.Parse(TopJson.Of(await gatherer.GatherAsync(query, cancellation).ConfigureAwait(false)))!.AsObject();
+            return JsonNode.Parse(TopJson.Of(await gatherer.GatherAsync(query, cancellation)))!.AsObject();
         }
         catch (CtlException refused) when (refused.Code == ExitCode.BadFeature)
         {

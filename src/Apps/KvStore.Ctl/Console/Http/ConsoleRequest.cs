@@ -19,7 +19,7 @@ internal sealed class ConsoleRequest(Dictionary<string, string> fields)
         if (request.ContentLength64 is < 0 or > BytesMax)
             throw new ConsoleException(HttpStatusCode.RequestEntityTooLarge, $"a request needs a Content-Length of at most {BytesMax}");
         var body = new byte[request.ContentLength64];
-        await request.InputStream.ReadExactlyAsync(body, cancellation).ConfigureAwait(false);
+        await request.InputStream.ReadExactlyAsync(body, cancellation);
         try
         {
             using var json = JsonDocument.Parse(body);

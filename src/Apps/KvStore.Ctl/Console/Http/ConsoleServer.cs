@@ -46,7 +46,7 @@ internal sealed class ConsoleServer : IDisposable
         {
             while (true)
             {
-                var context = await _listener.GetContextAsync().WaitAsync(stopping).ConfigureAwait(false);
+                var context = await _listener.GetContextAsync().WaitAsync(stopping);
                 running.RemoveAll(static request => request.IsCompleted);
                 // Closing a response can block, which must not hold up this loop.
                 running.Add(Task.Run(() => ServeAsync(context, stopping), stopping));
@@ -96,11 +96,11 @@ internal sealed class ConsoleServer : IDisposable
         {
             try
             {
-                await RouteAsync(context.Request, response, stopping).ConfigureAwait(false);
+                await RouteAsync(context.Request, response, stopping);
             }
             catch (Exception failed)
             {
-                await SendErrorAsync(response, failed, stopping).ConfigureAwait(false);
+                await SendErrorAsync(response, failed, stopping);
             }
 
             response.Close();
@@ -122,12 +122,12 @@ internal sealed class ConsoleServer : IDisposable
         if (isCall)
         {
             _guard.CheckToken(request);
-            await CallAsync(path[ApiPath.Length..], request, response, stopping).ConfigureAwait(false);
+            await CallAsync(path[ApiPath.Length..], request, response, stopping);
             return;
         }
 
         var (type, content) = PageFiles.Read(path);
-        await SendAsync(response, type, content, stopping).ConfigureAwait(false);
+        await SendAsync(response, type, content, stopping);
     }
 
     private async Task CallAsync(string name, HttpListenerRequest request, HttpListenerResponse response, CancellationToken stopping)
@@ -136,11 +136,11 @@ internal sealed class ConsoleServer : IDisposable
         {
             if (Interlocked.Increment(ref _calls) > CallsMax)
                 throw new ConsoleException(HttpStatusCode.TooManyRequests, $"{CallsMax} requests are already running; close some tabs of the console");
-            var arguments = await ConsoleRequest.ReadAsync(request, stopping).WaitAsync(TransferTimeMax, Time, stopping).ConfigureAwait(false);
+            var arguments = await ConsoleRequest.ReadAsync(request, stopping).WaitAsync(TransferTimeMax, Time, stopping);
             if (_api.LinesOf(name, arguments, stopping) is { } lines)
-                await StreamAsync(response, lines, stopping).ConfigureAwait(false);
+                await StreamAsync(response, lines, stopping);
             else
-                await SendAsync(response, JsonType, Line(await _api.AnswerAsync(name, arguments, stopping).ConfigureAwait(false)), stopping).ConfigureAwait(false);
+                await SendAsync(response, JsonType, Line(await _api.AnswerAsync(name, arguments, stopping)), stopping);
         }
         finally
         {
@@ -151,11 +151,11 @@ internal sealed class ConsoleServer : IDisposable
     /// <summary>Takes the next line only when the browser has accepted the last one, so there is no queue.</summary>
     private async Task StreamAsync(HttpListenerResponse response, IAsyncEnumerable<JsonObject> lines, CancellationToken stopping)
     {
-        await foreach (var line in lines.ConfigureAwait(false))
+        await foreach (var line in lines)
         {
             if (!response.SendChunked)
                 (response.ContentType, response.SendChunked) = ("application/x-ndjson", true);
-            await WriteAsync(response, Line(line), stopping).ConfigureAwait(false);
+            await WriteAsync(response, Line(line), stopping);
         }
     }
 

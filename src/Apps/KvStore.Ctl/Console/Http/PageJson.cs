@@ -40,7 +40,7 @@ internal static class PageJson
     {
         var found = names.Where(name => name.Contains(request.Text("filter"), StringComparison.OrdinalIgnoreCase)).Order(StringComparer.Ordinal).ToList();
         var skipped = (int)Math.Min(request.Integer("skip"), found.Count);
-        var rows = await Task.WhenAll(found.Skip(skipped).Take(RowsMax).Select(describe)).ConfigureAwait(false);
+        var rows = await Task.WhenAll(found.Skip(skipped).Take(RowsMax).Select(describe));
         return new() { ["total"] = found.Count, ["pageSize"] = RowsMax, ["rows"] = List(rows, static row => row) };
     }
 }

@@ -25,8 +25,8 @@ internal static class DeletionSearch
             try
             {
                 var options = new WatchOptions { From = from, IgnoresPuts = true, RequiresLeader = false };
-                await using var watch = await client.Watch.StartAsync(KeyRange.One(key), options, limited.Token).ConfigureAwait(false);
-                return await CollectAsync(watch, until, count, client.Options.Time, limited.Token).ConfigureAwait(false);
+                await using var watch = await client.Watch.StartAsync(KeyRange.One(key), options, limited.Token);
+                return await CollectAsync(watch, until, count, client.Options.Time, limited.Token);
             }
             catch (CompactedException compacted)
             {
@@ -44,9 +44,9 @@ internal static class DeletionSearch
         var found = new Queue<long>();
         while (true)
         {
-            if (await watch.ReadWithinAsync(ProgressPause, time, cancellation).ConfigureAwait(false) is not { } batch)
+            if (await watch.ReadWithinAsync(ProgressPause, time, cancellation) is not { } batch)
             {
-                await watch.RequestProgressAsync(cancellation).ConfigureAwait(false);
+                await watch.RequestProgressAsync(cancellation);
                 continue;
             }
 

@@ -54,7 +54,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
             if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > PageTime))
                 return new(_children, cursor);
             var guess = GuessedEnds().FirstOrDefault(end => ScanRange.Compare(rest.First, end) < 0 && ScanRange.Compare(end, rest.End) < 0);
-            cursor = await StepAsync(guess is null ? rest : rest with { End = guess }, cancellation).ConfigureAwait(false);
+            cursor = await StepAsync(guess is null ? rest : rest with { End = guess }, cancellation);
         }
 
         return new(_children, Next: null);
@@ -80,7 +80,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
     /// <summary>Adds the children of one batch. Returns where to continue, or null at the end of all keys.</summary>
     private async Task<ByteString?> StepAsync(ScanRange window, CancellationToken cancellation)
     {
-        var batch = await ReadBatchAsync(window, cancellation).ConfigureAwait(false);
+        var batch = await ReadBatchAsync(window, cancellation);
         _isLarge |= batch.Count >= GuessFromKeys;
         var seenUntil = batch.More ? KeyRanges.Behind(batch.Kvs[^1].Key) : window.End;
         foreach (var group in batch.Kvs.GroupBy(entry => ChildOf(entry.Key)))
@@ -91,7 +91,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
             _pathBytes += child.Path.Length;
             if (child.Keys is not null && ScanRange.Prefix(child.Path) is var folder && ScanRange.Compare(folder.End, seenUntil) > 0)
             {
-                var keys = await CountAsync(folder, cancellation).ConfigureAwait(false);
+                var keys = await CountAsync(folder, cancellation);
                 _children.Add(child with { Keys = keys });
                 _batchKeys = keys >= ChildrenMax ? BatchKeysMin : ChildrenMax;
                 return folder.End;
@@ -109,11 +109,11 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
     {
         try
         {
-            return await read(window.KeysRequest(_batchKeys), cancellation).ConfigureAwait(false);
+            return await read(window.KeysRequest(_batchKeys), cancellation);
         }
         catch (GrpcException tooLarge) when (tooLarge.Code == StatusCode.ResourceExhausted)
         {
-            return await read(window.KeysRequest(BatchKeysMin), cancellation).ConfigureAwait(false);
+            return await read(window.KeysRequest(BatchKeysMin), cancellation);
         }
     }
 
@@ -128,7 +128,7 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
     {
         var keys = 0L;
         foreach (var part in folder.Within(readable))
-            keys += (await read(part.CountRequest(), cancellation).ConfigureAwait(false)).Count;
+            keys += (await read(part.CountRequest(), cancellation)).Count;
         return keys;
     }
 }

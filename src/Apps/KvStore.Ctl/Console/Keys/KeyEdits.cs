@@ -38,7 +38,7 @@ internal sealed class KeyEdits(KvClient client)
         TxnResponse answer;
         try
         {
-            answer = await client.Kv.TxnAsync(transaction, cancellation).ConfigureAwait(false);
+            answer = await client.Kv.TxnAsync(transaction, cancellation);
         }
         catch (GrpcException lost) when (lost.Code is StatusCode.DeadlineExceeded or StatusCode.Unavailable or StatusCode.Canceled)
         {

@@ -18,7 +18,7 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
 
     public async Task<JsonObject> ValueAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var answer = await read(new RangeRequest { Key = request.Key(), Revision = request.Integer("revision") }, cancellation).ConfigureAwait(false);
+        var answer = await read(new RangeRequest { Key = request.Key(), Revision = request.Integer("revision") }, cancellation);
         return answer.Kvs is [var entry] && request.IsSet("decode")
             ? new ShownValue(entry.Key, entry.Value, request.IsSet("secrets")).Whole()
             : new() { ["value"] = answer.Kvs.FirstOrDefault()?.Value.ToBase64() };
@@ -33,7 +33,7 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
         ShownValue? newer = null;
         while (versions.Count < VersionsMax || newer is not null)
         {
-            if (await ReadUnlessCompactedAsync(key, revision, cancellation).ConfigureAwait(false) is not { } answer)
+            if (await ReadUnlessCompactedAsync(key, revision, cancellation) is not { } answer)
                 return Page("compacted");
             revision = revision == 0 ? answer.Header.Revision : revision;
             if (answer.Kvs is [var entry])
@@ -52,10 +52,10 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
             newer = null;
             if (!request.IsSet("search"))
                 return Page("absent");
-            deletions ??= await DeletionSearch.FindAsync(client, key, revision, VersionsMax, cancellation).ConfigureAwait(false);
+            deletions ??= await DeletionSearch.FindAsync(client, key, revision, VersionsMax, cancellation);
             var deleted = deletions.LastOrDefault(deletion => deletion <= revision);
             if (deleted == 0)
-                return Page(await ReadUnlessCompactedAsync(key, revision: 1, cancellation).ConfigureAwait(false) is null ? "compacted" : "start");
+                return Page(await ReadUnlessCompactedAsync(key, revision: 1, cancellation) is null ? "compacted" : "start");
             versions.Add(Describe(new KeyValue { ModRevision = deleted }, shown: null, readAt: deleted));
             revision = deleted - 1;
         }
@@ -69,7 +69,7 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
     {
         try
         {
-            return await read(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false);
+            return await read(new RangeRequest { Key = key, Revision = revision }, cancellation);
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.OutOfRange && refused.Message.Contains("compacted", StringComparison.Ordinal))
         {

@@ -12,19 +12,19 @@ internal sealed class KeyTree(KeyReader read, AccessLists access, TimeProvider t
         var folder = ScanRange.Prefix(prefix);
         try
         {
-            return await ListPartsAsync([folder], isRestricted: false).ConfigureAwait(false);
+            return await ListPartsAsync([folder], isRestricted: false);
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {
-            var parts = folder.Within(await access.ReadableAsync(cancellation).ConfigureAwait(false)).ToList();
+            var parts = folder.Within(await access.ReadableAsync(cancellation)).ToList();
             if (parts.Count == 0)
                 throw;
-            return await ListPartsAsync(parts, isRestricted: true).ConfigureAwait(false);
+            return await ListPartsAsync(parts, isRestricted: true);
         }
 
         async Task<JsonObject> ListPartsAsync(List<ScanRange> readable, bool isRestricted)
         {
-            var page = await new FolderScan(read, prefix, request.Bytes("delimiter"), readable, time).ReadAsync(request.Bytes("from"), cancellation).ConfigureAwait(false);
+            var page = await new FolderScan(read, prefix, request.Bytes("delimiter"), readable, time).ReadAsync(request.Bytes("from"), cancellation);
             return new()
             {
                 ["children"] = PageJson.List(page.Children, static child => new JsonObject { ["path"] = child.Path.ToBase64(), ["keys"] = child.Keys }),

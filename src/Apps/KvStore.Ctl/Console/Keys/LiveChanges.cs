@@ -17,7 +17,7 @@ internal static class LiveChanges
     public static async IAsyncEnumerable<JsonObject> ReadAsync(
         KvClient client, KeyRange range, WatchedValues? decoder, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        await using var watch = await StartAsync(client, range, cancellation).ConfigureAwait(false);
+        await using var watch = await StartAsync(client, range, cancellation);
         IReadOnlyList<WatchEvent> events = [];
         while (true)
         {
@@ -27,12 +27,12 @@ internal static class LiveChanges
             {
                 var row = Describe(change);
                 if (decoder is not null && change.Kind == WatchEventKind.Put)
-                    await decoder.DescribeAsync(change.Entry, row, cancellation).ConfigureAwait(false);
+                    await decoder.DescribeAsync(change.Entry, row, cancellation);
                 rows.Insert(0, row);
             }
 
             yield return new() { ["count"] = events.Count, ["events"] = rows };
-            events = (await watch.ReadWithinAsync(Heartbeat, client.Options.Time, cancellation).ConfigureAwait(false))?.Events ?? [];
+            events = (await watch.ReadWithinAsync(Heartbeat, client.Options.Time, cancellation))?.Events ?? [];
         }
     }
 
@@ -43,7 +43,7 @@ internal static class LiveChanges
         using var patience = new CancellationTokenSource(limit, time);
         try
         {
-            return await watch.ReadAsync(patience.Token).ConfigureAwait(false);
+            return await watch.ReadAsync(patience.Token);
         }
         catch (OperationCanceledException) when (patience.IsCancellationRequested)
         {
@@ -55,7 +55,7 @@ internal static class LiveChanges
     {
         using var patience = new CancellationTokenSource(Grpc.LongTimes.Limit(client.Options.CallTimeout ?? TimeSpan.MaxValue), client.Options.Time);
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
-        return await client.Watch.StartAsync(range, options: null, limited.Token).ConfigureAwait(false);
+        return await client.Watch.StartAsync(range, options: null, limited.Token);
     }
 
     private static JsonObject Describe(WatchEvent change) => new()

@@ -24,13 +24,13 @@ internal sealed class FolderSizes(KvClient client, ScanPace pace)
         var sizes = new List<JsonObject>();
         try
         {
-            var parent = await ReportAsync(request.Bytes("prefix"), delimiter, cancellation).ConfigureAwait(false);
+            var parent = await ReportAsync(request.Bytes("prefix"), delimiter, cancellation);
             var ownReports = 0;
             foreach (var folder in folders)
             {
                 var row = parent?.Prefixes.FirstOrDefault(row => !row.IsKey && row.Name.Equals(folder));
                 if (row is null && ownReports++ < OwnReportsMax)
-                    row = (await ReportAsync(folder, delimiter, cancellation).ConfigureAwait(false))?.Total;
+                    row = (await ReportAsync(folder, delimiter, cancellation))?.Total;
                 if (row is not null)
                     sizes.Add(Describe(folder, row.Bytes));
             }
@@ -48,6 +48,6 @@ internal sealed class FolderSizes(KvClient client, ScanPace pace)
         if (prefix.Length > TopQuery.PrefixBytesMax || delimiter.Length is 0 or > TopQuery.DelimiterBytesMax)
             return null;
         var request = new TopQuery { Prefix = prefix, Delimiter = delimiter, WindowSeconds = 1 }.ToRequest();
-        return (await pace.RunAsync(() => client.Maintenance.TopAsync(request, cancellation), cancellation).ConfigureAwait(false)).Answer;
+        return (await pace.RunAsync(() => client.Maintenance.TopAsync(request, cancellation), cancellation)).Answer;
     }
 }

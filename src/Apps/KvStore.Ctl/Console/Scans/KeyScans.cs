@@ -27,11 +27,11 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
             ? Lowered(given)
             : throw ConsoleRequest.Invalid("part", $"1 to {PartBytesMax} bytes");
         var wanted = new ScanRange(request.Bytes("from"), End: null).Within([ScanRange.Prefix(request.Bytes("prefix"))]);
-        var scope = await ScopeAsync([.. wanted], cancellation).ConfigureAwait(false);
+        var scope = await ScopeAsync([.. wanted], cancellation);
         var (scanned, hitsLeft, sentAt) = (0L, HitsMax, time.GetTimestamp());
         var hits = new List<ByteString>();
         yield return Line(isLast: false);
-        await foreach (var batch in new KeyWalk(read, pace, withValues: false).ReadAsync(scope.Ranges, cancellation).ConfigureAwait(false))
+        await foreach (var batch in new KeyWalk(read, pace, withValues: false).ReadAsync(scope.Ranges, cancellation))
         {
             foreach (var entry in batch.Entries)
             {
@@ -70,10 +70,10 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     public async IAsyncEnumerable<JsonObject> MeasureAsync(ConsoleRequest request, [EnumeratorCancellation] CancellationToken cancellation)
     {
         var open = request.Folders().Distinct().Select(static path => new Folder(path)).ToList();
-        var scope = await ScopeAsync(ScanRange.Union(open.Select(static folder => folder.Range)), cancellation).ConfigureAwait(false);
+        var scope = await ScopeAsync(ScanRange.Union(open.Select(static folder => folder.Range)), cancellation);
         var (scanned, sentAt) = (0L, time.GetTimestamp());
         yield return Line([], isLast: false);
-        await foreach (var batch in new KeyWalk(read, pace, withValues: true).ReadAsync(scope.Ranges, cancellation).ConfigureAwait(false))
+        await foreach (var batch in new KeyWalk(read, pace, withValues: true).ReadAsync(scope.Ranges, cancellation))
         {
             scanned += batch.Entries.Count;
             foreach (var folder in open.Where(folder => ScanRange.Compare(folder.Range.First, batch.SeenUntil) < 0))
@@ -112,15 +112,15 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     {
         try
         {
-            return new(wanted, await CountAsync(wanted, cancellation).ConfigureAwait(false), IsRestricted: false);
+            return new(wanted, await CountAsync(wanted, cancellation), IsRestricted: false);
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {
-            var readable = await access.ReadableAsync(cancellation).ConfigureAwait(false);
+            var readable = await access.ReadableAsync(cancellation);
             var parts = wanted.SelectMany(range => range.Within(readable)).ToList();
             if (parts.Count == 0)
                 throw;
-            return new(parts, await CountAsync(parts, cancellation).ConfigureAwait(false), IsRestricted: true);
+            return new(parts, await CountAsync(parts, cancellation), IsRestricted: true);
         }
     }
 
@@ -128,7 +128,7 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     {
         var keys = 0L;
         foreach (var range in ranges)
-            keys += (await pace.RunAsync(() => read(range.CountRequest(), cancellation), cancellation).ConfigureAwait(false)).Answer.Count;
+            keys += (await pace.RunAsync(() => read(range.CountRequest(), cancellation), cancellation)).Answer.Count;
         return keys;
     }
 

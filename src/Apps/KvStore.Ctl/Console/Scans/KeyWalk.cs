@@ -45,7 +45,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
             {
                 var near = ScanRange.Prefix(ByteString.CopyFrom(cursor.Span[..Math.Min(sharedBytes, cursor.Length)]));
                 var window = new ScanRange(cursor, ScanRange.Compare(near.End, range.End) < 0 ? near.End : range.End);
-                var batch = await ReadBatchAsync(window, cancellation).ConfigureAwait(false);
+                var batch = await ReadBatchAsync(window, cancellation);
                 if (!batch.More)
                 {
                     sharedBytes = Math.Max(0, sharedBytes - widening);
@@ -71,7 +71,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
         request.KeysOnly = !withValues;
         try
         {
-            var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation).ConfigureAwait(false);
+            var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation);
             // How often the batch would fit into the limits. The next one aims at them, and grows slowly because values differ.
             var room = Math.Min(BatchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
             if (batch.More || room < 1)
@@ -81,7 +81,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
         catch (GrpcException tooLarge) when (tooLarge.Code == StatusCode.ResourceExhausted && _batchKeys > BatchKeysMin)
         {
             _batchKeys = BatchKeysMin;
-            return await ReadBatchAsync(window, cancellation).ConfigureAwait(false);
+            return await ReadBatchAsync(window, cancellation);
         }
     }
 }

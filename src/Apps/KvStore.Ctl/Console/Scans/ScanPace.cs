@@ -13,18 +13,18 @@ internal sealed class ScanPace(TimeProvider time) : IDisposable
     /// <summary>Returns the answer, and the time of the call without the wait before it.</summary>
     public async Task<(T Answer, TimeSpan Took)> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {
-        await _turn.WaitAsync(cancellation).ConfigureAwait(false);
+        await _turn.WaitAsync(cancellation);
         try
         {
             // Task.Delay rounds down to milliseconds.
             if (_took - time.GetElapsedTime(_endedAt) is { Ticks: > 0 } rest)
-                await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(rest.TotalMilliseconds)), time, cancellation).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(rest.TotalMilliseconds)), time, cancellation);
             var startedAt = time.GetTimestamp();
             var running = call();
             await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _endedAt = time.GetTimestamp();
             _took = time.GetElapsedTime(startedAt, _endedAt);
-            return (await running.ConfigureAwait(false), _took);
+            return (await running, _took);
         }
         finally
         {
