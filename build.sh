@@ -37,7 +37,8 @@ usage() {
                                 needs Node.js, and installs chromium
 ./build.sh test-net8            pack the client, then build and run an application for .NET 8 with it
 ./build.sh test-arm64           make the files for arm64, then run the programs of each under qemu-user
-./build.sh lint                 check the shell scripts, the Ansible collection, the Helm chart and the workflows; installs the checkers
+./build.sh format [PATH...]     format all C#, or these files and folders, with CSharpier
+./build.sh lint                 check the format of the C#, the shell scripts, the Ansible collection, the Helm chart and the workflows; installs the checkers
 ./build.sh simulate [args]      run the simulator, e.g. --seeds 1..5000, or --swarm SECONDS
 ./build.sh bench [args]         run the benchmarks beside etcd and write docs/reference/benchmarks.md
                                 `bench large` measures a store of 50 GB and writes benchmarks-large.md; `bench inner` measures pieces alone;
@@ -70,6 +71,7 @@ die() { say "build.sh: $*"; exit 1; }
 . eng/soak.sh
 . eng/fuzz.sh
 . eng/docs.sh
+. eng/format.sh
 
 # Without profiles of its own code and with fewer collections, the compiler takes half the processor time.
 sdk() { DOTNET_TieredPGO=0 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=${young_bytes:-0x8000000} dotnet "$@" -c "$CONFIGURATION" -nologo -v quiet; }
@@ -212,6 +214,7 @@ test_net8() {
 # Every file that begins as a shell script does, also those that git does not have yet.
 lint() {
   local scripts
+  lint_format
   need_program shellcheck "to check the shell scripts"
   mapfile -t scripts < <(git grep --untracked -InE '^(#!.*[/ ](ba)?sh|# shellcheck shell=bash)$' | sed -n 's/:1:.*//p')
   [ "${#scripts[@]}" != 0 ] || die "no scripts were found; 'lint' needs a git clone"
@@ -274,6 +277,7 @@ case "${1:-help}" in
   test-console) shift; test_console "$@" ;;
   test-net8) test_net8 ;;
   test-arm64) need_program openssl "for the certificates"; package_arm64; exec tests/machines/arm64.sh artifacts/arm64 ;;
+  format) shift; format "$@" ;;
   lint) lint ;;
   simulate) shift; simulate "$@" ;;
   bench) shift; bench "$@" ;;

@@ -29,8 +29,8 @@ public sealed partial class EarlyReturnTests
     private static IEnumerable<string> Returning(string source) =>
         TestPattern().Matches(source).Where(static test => ReturnPattern().IsMatch(test.Value)).Select(static test => test.Groups["name"].Value);
 
-    // A test's lines go on until the next one that is indented like a member and is not its opening brace.
-    [GeneratedRegex(@"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    \{|     .*)?\n)*", RegexOptions.Multiline)]
+    // A test's lines go on until the next one that is indented like a member and does not end its parameters or open its body.
+    [GeneratedRegex(@"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*)?\n)*", RegexOptions.Multiline)]
     private static partial Regex TestPattern();
 
     [GeneratedRegex(@"\breturn;")]

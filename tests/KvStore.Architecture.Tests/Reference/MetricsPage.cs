@@ -44,6 +44,6 @@ internal static partial class MetricsPage
     private static string Labels(IReadOnlyList<string> facts) =>
         facts is [_, not "-" and var names] ? $" Labels: {string.Join(", ", names.Split(", ").Select(Code))}." : "";
 
-    [GeneratedRegex("""Metric\("(\w+)", "(\w+)", "([^"]+)",""")]
+    [GeneratedRegex("""Metric\(\s*"(\w+)",\s*"(\w+)",\s*"([^"]+)",""")]
     private static partial Regex ProxyMetric();
 }

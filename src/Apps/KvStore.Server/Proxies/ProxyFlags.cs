@@ -32,6 +32,7 @@ internal static class GrpcProxyFlags
 {
     public static readonly FlagSet Flags = new();
 
+    // csharpier-ignore-start - a table: one row for each flag
     private static readonly FlagGroup General = Flags.Group("Proxy");
     public static readonly AddressFlags Addresses = new(General);
     public static readonly ServerFlag<string> Namespace = General.Text("namespace", "", "Prefix to add to all keys. Clients do not see it.");
@@ -75,4 +76,5 @@ internal static class GrpcProxyFlags
     public static readonly ServerFlag<bool> Debug = Monitoring.Bool("debug", "false", "Log each connection and each call to a member.");
     public static readonly ServerFlag<bool> LogCalls = Monitoring.Bool("experimental-enable-grpc-logging", "false", "Log each call of a client, without its keys and values.");
     public static readonly ServerFlag<bool> EnablePprof = Monitoring.Bool("enable-pprof", "false", "Serve Go's profiles.", inert: "KvStore is not written in Go");
+    // csharpier-ignore-end
 }

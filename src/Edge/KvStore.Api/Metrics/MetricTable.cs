@@ -5,6 +5,7 @@ namespace KvStore.Api;
 /// <summary>All metric families of this server. <see cref="PrometheusText"/> cannot write a family that is missing here.</summary>
 public static class MetricTable
 {
+    // csharpier-ignore - a table: one row for each metric
     public static IReadOnlyList<Metric> All { get; } =
     [
         new("grpc_server_started_total", Counter, "Calls started."),
